@@ -54,8 +54,10 @@ export { isVolatileGroup, metadataGroup, nodeOfVolatileGroup } from './machine/g
 export { isHeadersBinding } from './machine/headers-matcher.ts';
 export {
   answersToldMax,
+  ExpireFlag,
   emptyListCommand,
   isLockKind,
+  isTimeoutKind,
   type LearnedHash,
   type ListCommand,
   ListEnd,

@@ -3,8 +3,7 @@
 // A *cut* is the state of all Raft groups at one instant (`instant.ts`). Nodes keep copies of that state until the backup has read them.
 
 import type { MetadataView } from '../machine/metadata-types.ts';
-import type { IdRow } from '../machine/queue/repeats.ts';
-import type { RestoreAnswer, RestoreStep } from '../machine/streams/restoration.ts';
+import type { PublisherState, RestoreAnswer, RestoreStep } from '../machine/streams/restoration.ts';
 
 /** `unavailable`: the same request may succeed later. `ended`: the cut is gone. `invalid`: the request is wrong. */
 export class BackupError extends Error {
@@ -92,7 +91,7 @@ export interface Restores {
   position(target: RestoreTarget): Promise<number>;
   /** Adds frames of messages to a queue, or blocks of records to a stream, as far as it lacks them. `after`: its position before them. Returns the one after them. */
   load(target: RestoreTarget, after: number, bytes: Buffer): Promise<number>;
-  /** Adds deduplication ids to a queue that the restore holds. */
-  addIds(target: RestoreTarget, rows: readonly IdRow[]): Promise<void>;
+  /** Adds deduplication ids or a list timeout to a queue that the restore holds. */
+  addState(target: RestoreTarget, state: PublisherState): Promise<void>;
   step(group: number, stream: number, step: RestoreStep): Promise<RestoreAnswer>;
 }

@@ -9,10 +9,14 @@ import { bytesOf, type NewMessage } from '../machine/batch-builder.ts';
 import { PublishFlag, type RestoredHead, ResultCode } from '../machine/commands.ts';
 import { noExtras } from '../machine/extras.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
-import type { IdRow } from '../machine/queue/repeats.ts';
 import { restoreCursor } from '../machine/shard/restored.ts';
 import { batchHeadBytes, batchKeyBytes, offsetsOf } from '../machine/streams/record-batch.ts';
-import { parseRestoreStep, type RestoreAnswer, type RestoreStep } from '../machine/streams/restoration.ts';
+import {
+  type PublisherState,
+  parseRestoreStep,
+  type RestoreAnswer,
+  type RestoreStep,
+} from '../machine/streams/restoration.ts';
 import { isInForce, notYetInForce } from '../machine/versions.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
@@ -61,8 +65,8 @@ export class RestoreService implements Restores {
     return this.#step({}, group, stream, step);
   }
 
-  async addIds({ series, group, uid }: RestoreTarget, rows: readonly IdRow[]): Promise<void> {
-    await this.#send({}, group, uid, { kind: 'ids', series, rows });
+  async addState({ series, group, uid }: RestoreTarget, state: PublisherState): Promise<void> {
+    await this.#send({}, group, uid, { ...state, series });
   }
 
   async load(target: RestoreTarget, after: number, bytes: Buffer): Promise<number> {

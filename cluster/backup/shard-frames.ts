@@ -40,7 +40,7 @@ export async function* shardFrames(reader: ShardReader): Frames {
 }
 
 async function* queueFrames(reader: ShardReader, queue: QueueContents): Frames {
-  const { uid, ends, preparation, messages, expiresAt } = queue;
+  const { uid, ends, preparation, messages, expiresAt, listExpiresAt } = queue;
   const { now } = reader.contents;
   for (const _ of preparation) await reader.rest();
   yield [noteFrame({ kind: 'queue', uid })];
@@ -59,6 +59,8 @@ async function* queueFrames(reader: ShardReader, queue: QueueContents): Frames {
   }
   for (const rows of chunksOf(queue.ids, shortRowsMax))
     yield [noteFrame({ kind: 'publishers', uid, state: { kind: 'ids', rows } })];
+  const milliseconds = Math.max(0, listExpiresAt - now);
+  if (listExpiresAt > 0) yield [noteFrame({ kind: 'publishers', uid, state: { kind: 'timeout', milliseconds } })];
 }
 
 async function* travellingFrames(reader: ShardReader): Frames {

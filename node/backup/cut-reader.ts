@@ -130,7 +130,7 @@ export class CutReader {
         else if (note.kind === 'publishers') {
           if (note.uid !== publishers.uid || publishers.rows >= publisherRowsMax) await storePublishers(note.uid);
           publishers.states.push(note.state);
-          publishers.rows += note.state.rows.length;
+          publishers.rows += 'rows' in note.state ? note.state.rows.length : 1;
         } else this.#gather(note, part, stream!);
       }
       if (waitingBytes >= waitingBytesMax) for (const section of [...waiting.keys()]) await store(section);

@@ -379,6 +379,7 @@ async function addRedis({ site, draw, made }: Context) {
         await ask([draw.pick(['LPUSH', 'RPUSH']), list, draw.bytes(draw.between(0, 9))]);
       if (draw.flag()) await ask([draw.pick(['LPOP', 'RPOP']), list]);
     }
+    await ask(['EXPIRE', made.redisKeys.at(-1)!.key, 10.5 * 3_600]);
     const stream = newKey('entries');
     const ids: string[] = [];
     for (const _ of draw.indexes(4, 7))

@@ -128,6 +128,7 @@ async function viewRedis(site: Site, { redisKeys }: Generated, view: View) {
     const [lists, streams] = ['list', 'entries'].map((prefix) =>
       keys.map(({ key }) => key).filter((key) => key.startsWith(prefix)),
     ) as [string[], string[]];
+    for (const key of lists) view[`hours left of ${key}`] = Math.floor(Number(await ask(['TTL', key])) / 3_600);
     // This move is rejected unless both lists are in one shard.
     await ask(['RPOPLPUSH', lists[0]!, lists[1]!]);
     for (const key of lists) view[`list ${key}`] = await ask(['LRANGE', key, 0, -1]);

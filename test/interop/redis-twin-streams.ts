@@ -263,8 +263,7 @@ function splitReplies(text: string): string[] {
 /** Returns a reply for each command. The results of a transaction are moved behind the `QUEUED` of their commands. */
 async function ask(server: Server, connection: number, commands: readonly Command[]): Promise<string[]> {
   server.write(connection, Buffer.concat([...commands, ['PING', 'drained']].map(encodeCommand)));
-  // After ENTRIESREAD redis-server can give a negative lag, which the reader of replies refuses.
-  const text = (await server.read(connection, 'drained\r\n')).replaceAll('\nlag\r\n:-', '\nlag\r\n:');
+  const text = await server.read(connection, 'drained\r\n');
   const replies = splitReplies(text).slice(0, -1);
   const header = commands.at(-1)![0] === 'EXEC' && /^\*\d+\r\n/.exec(replies.at(-1)!)?.[0];
   if (!header) return replies;

@@ -59,6 +59,7 @@ const index = of('0 0 1 2 3 7 -1 -1 -2 -3 -9 9223372036854775807 -92233720368547
 const number = fc.oneof({ arbitrary: index, weight: 12 }, of('x 1.5  +1 01 -0 9223372036854775808'));
 const end = mostly('LEFT right', 'up');
 const timeout = mostly('0.002 2e-3', '-1 x ');
+const conditions = some(mostly('NX xx XX GT LT', 'x'), 0, 2);
 const keys = some(key, 1, 3);
 const counted = fc
   .tuple(keys, end, some(fc.tuple(mostly('COUNT', 'x'), number), 0, 1))
@@ -76,6 +77,10 @@ const shapes: [weight: number, names: string, ...fc.Arbitrary<unknown>[]][] = [
   [2, 'LLEN TYPE', key],
   [6, 'LRANGE LRANGE LTRIM', key, number, number],
   [2, 'LINDEX', key, index],
+  [1, 'EXPIREAT', key, mostly('9000000000 9000000001', '0 -5 x'), conditions],
+  [2, 'PEXPIREAT', key, mostly('9000000000000 9000000000499 9000000000500', '0 -5 x'), conditions],
+  [1, 'EXPIRE PEXPIRE', key, of('0 -5 x 9223372036854775807'), conditions],
+  [4, 'EXPIRETIME PEXPIRETIME PEXPIRETIME PERSIST', key],
   [3, 'LREM', key, number, value],
   [4, 'LPOS', key, value, some(fc.tuple(mostly('RANK count MAXLEN', 'x'), number), 0, 3)],
   [3, 'DEL UNLINK EXISTS EXISTS WATCH WATCH', keys],

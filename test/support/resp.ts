@@ -28,7 +28,7 @@ export function replyReader(told: (reply: Reply, raw: string) => void): (bytes: 
     text += bytes.toString('latin1');
     for (let end = text.indexOf('\r\n'); end >= 0; end = text.indexOf('\r\n')) {
       const [line, mark, number] = [text.slice(0, end), text[0]!, Number(text.slice(1, end))];
-      if (!/^([+-][^\r\n]*|[:$=*%>](-1|\d+)|_)$/.test(line)) throw new Error(`no RESP: ${JSON.stringify(line)}`);
+      if (!/^([+-][^\r\n]*|:-?\d+|[$=*%>](-1|\d+)|_)$/.test(line)) throw new Error(`no RESP: ${JSON.stringify(line)}`);
       const next = '$='.includes(mark) && number >= 0 ? end + number + 4 : end + 2;
       if (text.length < next) return;
       const body = text.slice(end + 2, next - 2);

@@ -9,7 +9,7 @@
 import { blankLease } from '../machine.ts';
 import { type Element, Elements } from '../queue/elements.ts';
 import type { Owner } from '../queue/queue.ts';
-import { answersToldMax, type ListEnd, type ListNote } from './command.ts';
+import { answersToldMax, type ListEnd, ListNote } from './command.ts';
 
 /** Belongs to the sink during a call of `PipeSink.lease`. */
 const told = blankLease();
@@ -31,6 +31,12 @@ export class Answers {
 
   note(kind: ListNote, number = 0): void {
     this.#add({ index: 0, ordinal: kind, bytes: 0, history: number, standing: 0, hashLow: 0, hashHigh: 0 });
+  }
+
+  /** For a number that may not fit into the 32 bits of one note. */
+  wideNumber(number: number): void {
+    this.note(ListNote.high, Math.floor(number / 2 ** 32));
+    this.note(ListNote.number, number % 2 ** 32);
   }
 
   /** The caller retains the message. */

@@ -7,6 +7,7 @@
 // transaction that is not carried out has one note for all. A client sends its next command once it has all answers.
 
 import { isCount, isListOf, parseObject } from '../metadata/checks.ts';
+import type { StoreBounds } from '../queue/bounds.ts';
 import type { Fingerprint } from '../queue/elements.ts';
 
 export const ListEnd = { left: 1, right: 2 } as const;
@@ -34,7 +35,27 @@ export type ListOperation =
     ]
   /** `check`, as the first operation, aborts its transaction if a watched list has changed. It ends all watches. */
   | readonly [kind: 'length' | 'delete' | 'watch' | 'check', keys: Keys]
-  | LockOperation;
+  | LockOperation
+  | TimeoutOperation;
+
+/**
+ * Since state-machine version 36, for a list or a lock. A missing key is answered with `empty`. `expire` and `persist` answer 1 if they have changed the
+ * timeout. `timeout` answers its milliseconds, or 0 if there is none. `flags`: bits of `ExpireFlag`.
+ */
+export type TimeoutOperation = readonly [
+  kind: (typeof timeoutKinds)[number],
+  keys: Keys,
+  milliseconds: number,
+  flags: number,
+];
+
+const timeoutKinds = ['expire', 'persist', 'timeout'] as const;
+export const isTimeoutKind = (kind: string): kind is TimeoutOperation[0] =>
+  (timeoutKinds as readonly string[]).includes(kind);
+export const isOfTimeout = (operation: ListOperation): operation is TimeoutOperation => isTimeoutKind(operation[0]);
+
+/** `absolute`: the time counts from 1970, not from now. The other flags are conditions, for which a key without a timeout expires latest. */
+export const ExpireFlag = { absolute: 1, ifUntimed: 2, ifTimed: 4, ifLater: 8, ifEarlier: 16 } as const;
 
 /**
  * Since machine version 24. `type` answers the length of a list, or `lockLength`. `lock` takes a time, 0 for none, and the most locks of its virtual host.
@@ -137,6 +158,8 @@ export const ListNote = {
   trimsBack: 19,
   /** For a whole transaction, as `unfit`: a pop would take from the left of a list that has been reversed since a read. Reported once per reversal. */
   reversed: 20,
+  /** The upper 32 bits of the `number` that follows. */
+  high: 21,
 } as const;
 export type ListNote = (typeof ListNote)[keyof typeof ListNote];
 
@@ -168,6 +191,7 @@ const shapes = new Map<unknown, readonly [keys: number, tests: readonly ((value:
   ['delete', [1, []]],
   ['watch', [1, []]],
   ['check', [0, []]],
+  ...timeoutKinds.map((kind) => [kind, [1, [isTime, isWord]]] as const),
   ...lockKinds.map(
     (kind) =>
       [
@@ -180,7 +204,7 @@ const shapes = new Map<unknown, readonly [keys: number, tests: readonly ((value:
 const isName = (value: unknown): boolean => typeof value === 'string' && value.length <= 255;
 
 /** Null if the text is no `list` command that this machine knows. */
-export function parseListCommand(json: string, hasLocks = true): ListCommand | null {
+export function parseListCommand(json: string, { hasLocks, hasKeyTimeouts }: StoreBounds): ListCommand | null {
   const value = parseObject(json);
   if (value === null) return null;
   const { client, vhost, keys, transactions, elementsMax, waits, watches, hashes } = value;
@@ -189,7 +213,8 @@ export function parseListCommand(json: string, hasLocks = true): ListCommand | n
   const isKey = (key: unknown) => isCount(key) && key < keys.length;
   const isOperation = (item: unknown): boolean => {
     if (!Array.isArray(item) || !isListOf(item[1], isKey)) return false;
-    const shape = hasLocks || !isLockKind(item[0]) ? shapes.get(item[0]) : undefined;
+    const isKnown = isLockKind(item[0]) ? hasLocks : hasKeyTimeouts || !isTimeoutKind(item[0]);
+    const shape = isKnown ? shapes.get(item[0]) : undefined;
     if (shape === undefined || item.length !== 2 + shape[1].length) return false;
     return (shape[0] < 0 || shape[0] === item[1].length) && shape[1].every((test, at) => test(item[2 + at]));
   };

@@ -22,7 +22,7 @@ import { ListEnd } from './command.ts';
 import type { ListHost } from './host.ts';
 
 /** A value of `Queue.frontEnd`: the queue is in use as a list, but has only been read so far. */
-const undecidedFront = 3;
+export const undecidedFront = 3;
 
 const hasListTerms = (terms: QueueTerms): boolean =>
   !terms.hasGroups && !terms.singleActive && terms.priorityMax === 0 && terms.messageTtl !== 0;

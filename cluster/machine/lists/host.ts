@@ -1,5 +1,6 @@
 // What the parts of lists need from the store of queues, and from `lists.ts`. PURE.
 
+import type { Removal } from '../balance.ts';
 import type { Assignment } from '../queue/assignment.ts';
 import type { Debt } from '../queue/debt.ts';
 import type { Drops } from '../queue/drops.ts';
@@ -24,7 +25,7 @@ export interface ListHost extends QueueHost {
   };
   openQueue(uid: number): Queue | undefined;
   cancelAutoDelete(queue: Queue): void;
-  purge(queue: Queue): number;
+  purge(queue: Queue, reason?: Removal): number;
 }
 
 /** A command, or a wait, while it is carried out. */

@@ -20,6 +20,7 @@ import { type Key, QueueNames } from './keys.ts';
 import { Locks } from './locks.ts';
 import { obstacleTo } from './obstacles.ts';
 import { carryOut, copy, elementWork } from './operations.ts';
+import { expireIfDue } from './timeouts.ts';
 
 /** A client with more unsettled answers must read some first. A rule of machine version 23. */
 const answersAheadMax = 65_536;
@@ -55,6 +56,10 @@ export class Lists {
 
   isAwaited(queue: Queue): boolean {
     return this.clients.waiters.of(queue) !== undefined;
+  }
+
+  expireIfDue(queue: Queue): void {
+    expireIfDue(this.#store, queue);
   }
 
   /** True if a client waits to move an element there. `hasSource`: from a queue that exists in this shard. */

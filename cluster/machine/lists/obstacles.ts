@@ -6,12 +6,13 @@ import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
 import { ambiguityOf } from './ambiguity.ts';
-import { isOfLock, type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
+import { isOfLock, isOfTimeout, type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
 import { bytesAt, gather, isBack, isFit, isGathered, use } from './ends.ts';
 import { dropExpired } from './expired.ts';
 import type { Run } from './host.ts';
 import { isLocked } from './locking.ts';
 import { elementWork, isTooLong, type Search, searchWork, seekWork, spanOf } from './operations.ts';
+import { expireIfDue } from './timeouts.ts';
 
 /** A note for the whole transaction, and the elements that follow it. */
 export type Obstacle = readonly [note: ListNote, number?: number, elements?: readonly Element[]];
@@ -57,16 +58,18 @@ export function obstacleTo(
 function prepare({ store, keys, queues }: Run, operation: ListOperation, key: number): Obstacle | null {
   const [kind] = operation;
   const queue = queues[key];
-  const isOfAnyKey = kind === 'delete' || kind === 'watch' || isOfLock(operation);
+  const isOfAnyKey = kind === 'delete' || kind === 'watch' || isOfLock(operation) || isOfTimeout(operation);
   if (!isOfAnyKey && isLocked(store, keys[key]!)) return [ListNote.isLock, key];
   if (queue === undefined) return null;
-  const onlyCounts = kind === 'length' || isOfLock(operation);
+  const onlyCounts = kind === 'length' || kind === 'timeout' || isOfLock(operation);
   if (!onlyCounts && !isFit(queue)) return [ListNote.unfit, key];
   store.touch(queue);
+  // A busy entry may not have reached this queue among those that are due.
+  expireIfDue(store, queue);
   if (!store.expiry.isFresh(queue) || queue.leaving !== null) return again;
   if (onlyCounts) return null;
   if (queue.reserved > 0 && !onlyAppends(operation, key, queue) && mustPurgeWait(store, queue)) return again;
-  if (kind === 'delete' || isGathered(queue)) return null;
+  if (kind === 'delete' || isOfTimeout(operation) || isGathered(queue)) return null;
   if ((queue.returned?.length ?? 0) + (queue.ranks?.length ?? 0) > gatheredAtOnceMax) return [ListNote.tooMuch];
   const { lists } = store;
   if (lists.workLeft <= 0) return again;

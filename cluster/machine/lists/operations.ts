@@ -3,11 +3,12 @@
 import { Removal } from '../balance.ts';
 import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
-import { isOfLock, ListEnd, ListNote, type ListOperation } from './command.ts';
+import { isOfLock, isOfTimeout, ListEnd, ListNote, type ListOperation } from './command.ts';
 import { bytesAt, change, decideFront, forget, pushNew, put, readsFromFront, take } from './ends.ts';
 import type { ListHost, Run } from './host.ts';
 import type { Key } from './keys.ts';
 import { carryOutOnLock, isLocked, replaceLock } from './locking.ts';
+import { carryOutOnTimeout } from './timeouts.ts';
 
 /** To copy or move an element takes as long as to look at so many in a search. */
 export const elementWork = 16;
@@ -19,6 +20,7 @@ const answersOwn = 4_096;
 
 export function carryOut(run: Run, operation: ListOperation): void {
   if (isOfLock(operation)) return carryOutOnLock(run, operation);
+  if (isOfTimeout(operation)) return carryOutOnTimeout(run, operation);
   const { store, client, keys, queues } = run;
   const key = operation[1][0] ?? -1;
   const queue = key < 0 ? undefined : queues[key];

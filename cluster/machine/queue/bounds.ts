@@ -82,6 +82,8 @@ export interface StoreBounds {
   readonly readsKeepFrontOpen?: boolean;
   /** No operation on a list returns an expired element (`lists/expired.ts`). Absent: elements expire only at the front. */
   readonly dropsExpiredElements?: boolean;
+  /** Lists and locks can get timeouts (`lists/timeouts.ts`). Absent: these operations are refused. */
+  readonly hasKeyTimeouts?: boolean;
   /** Shovels can pass on messages (`shard/forwards.ts`). Absent: `CommandKind.forward` is refused, and its flags have no effect. */
   readonly hasForwards?: boolean;
   /** `CommandKind.fanOut` works, and a queue without room for deduplication ids takes forwarded messages. Absent: both are refused. */
@@ -188,6 +190,7 @@ export const openStoreBounds: StoreBounds = {
   checksWillsEarly: true,
   readsKeepFrontOpen: true,
   dropsExpiredElements: true,
+  hasKeyTimeouts: true,
   hasPushLeases: true,
   keepsUndeliverable: true,
   hasTwoPhaseCommits: true,

@@ -52,7 +52,11 @@ export interface ExpiryHost {
   readonly drops: { dropFirst(queue: Queue, reason: LetterReason, front?: Front): void };
   continueRedrive(queue: Queue, redrive: Redrive): void;
   takeRetainedDue(queue: Queue): void;
-  readonly lists: { isAwaited(queue: Queue): boolean; isTarget(queue: Queue, hasSource: boolean): boolean };
+  readonly lists: {
+    isAwaited(queue: Queue): boolean;
+    isTarget(queue: Queue, hasSource: boolean): boolean;
+    expireIfDue(queue: Queue): void;
+  };
   isVacant(queue: Queue): boolean;
   sealForRemoval(queue: Queue): void;
   fold(value: number): void;
@@ -268,6 +272,7 @@ export class Expiry {
   #look(queue: Queue): void {
     const store = this.#store;
     store.touch(queue);
+    store.lists.expireIfDue(queue);
     const isAwaited = store.lists.isAwaited(queue);
     const isTarget = store.lists.isTarget(queue, false);
     if (isAwaited || isTarget) store.disuse.noteUse(queue);
@@ -320,6 +325,7 @@ export class Expiry {
     if (queue.sealed) return never;
     const { repeatWindow } = queue.terms;
     let work = queue.ready > 0 ? this.firstDue(queue) : never;
+    if (queue.listExpiresAt > 0 && !queue.terms.isHeld) work = Math.min(work, queue.listExpiresAt);
     if (queue.idleAt > 0) work = Math.min(work, queue.idleAt);
     if (queue.repeats !== null) work = Math.min(work, queue.repeats.lastUntil(repeatWindow));
     if (queue.delays !== null) work = Math.min(work, queue.delays.next);

@@ -214,6 +214,8 @@ export class Queue {
   list: Elements | null = null;
   /** Where the messages that consumers hold belong in `list`; null if none has a place there. */
   listPlaces: ListPlaces | null = null;
+  /** The stamp at which the list is emptied (`lists/timeouts.ts`); 0: never. */
+  listExpiresAt = 0;
   /** Which `ListEnd` is the front; 0: that is open, since a publish found the queue empty; 3: still open after a read. */
   frontEnd = 0;
   /** The last front that a push or a pop has decided; 0: none. */
@@ -543,10 +545,11 @@ export class Queue {
     } else (this.ranks ?? this.addRanks()).giveBack(priority, index, ordinal, bytes, history, standing);
   }
 
-  /** The queue is empty, so the next push or pop decides its front again. */
+  /** The queue is empty, so the next push or pop decides its front again, and the list's timeout has ended. */
   reopenFront(): void {
     this.frontEnd = 0;
     this.isReadUndecided = false;
+    this.listExpiresAt = 0;
   }
 
   /** Call this when a message becomes ready otherwise than by `push`: selectors may have passed its place. */

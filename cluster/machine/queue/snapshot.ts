@@ -49,6 +49,8 @@ const listPlacesBit = 128;
 const sharedListBit = 64;
 /** In the same byte: `Queue.isReadUndecided`. */
 const readUndecidedBit = 32;
+/** In the same byte: `Queue.listExpiresAt` follows the usual front. */
+const timeoutBit = 16;
 const ConsumerRole = { exclusive: 1, single: 2, selects: 4 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -295,16 +297,18 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
 
 function captureList(
   sections: Sections,
-  { idleAt, frontEnd, usualFrontEnd, isSharedList, isReadUndecided, list, listPlaces }: Queue,
+  { idleAt, listExpiresAt, frontEnd, usualFrontEnd, isSharedList, isReadUndecided, list, listPlaces }: Queue,
 ): void {
   sections.bytes.u64(idleAt);
   sections.bytes.u8(
     frontEnd |
       (listPlaces === null ? 0 : listPlacesBit) |
+      (listExpiresAt > 0 ? timeoutBit : 0) |
       (isSharedList ? sharedListBit : 0) |
       (isReadUndecided ? readUndecidedBit : 0),
   );
   sections.bytes.u8(usualFrontEnd);
+  if (listExpiresAt > 0) sections.bytes.u64(listExpiresAt);
   (list ?? new Elements()).capture(sections);
   listPlaces?.capture(sections);
 }
@@ -401,10 +405,11 @@ function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Step
   const list = new Elements();
   queue.idleAt = reader.u64();
   const front = reader.u8();
-  queue.frontEnd = front & ~(listPlacesBit | sharedListBit | readUndecidedBit);
+  queue.frontEnd = front & ~(listPlacesBit | sharedListBit | readUndecidedBit | timeoutBit);
   queue.isReadUndecided = (front & readUndecidedBit) !== 0;
   queue.isSharedList = (front & sharedListBit) !== 0;
   queue.usualFrontEnd = reader.u8();
+  if ((front & timeoutBit) !== 0) queue.listExpiresAt = reader.u64();
   yield* list.restore(reader, store.messages.live);
   if (list.length > 0) queue.list = list;
   if ((front & listPlacesBit) === 0) return;

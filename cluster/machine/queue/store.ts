@@ -210,11 +210,12 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.pendingRemovals.add(queue.uid);
   }
 
-  /** Drops all ready messages, including returned ones, and the delayed ones. Returns their number. */
-  purge(queue: Queue): number {
+  /** Drops all ready messages, including returned ones, and the delayed ones. Returns their number. The timeout of a list ends too. */
+  purge(queue: Queue, reason: Removal = Removal.purged): number {
     this.touch(queue);
+    queue.listExpiresAt = 0;
     const count = purge(queue, this.debt, this.bounds);
-    this.ledger.remove(queue, Removal.purged, count);
+    this.ledger.remove(queue, reason, count);
     return count;
   }
 

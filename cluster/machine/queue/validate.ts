@@ -34,6 +34,8 @@ export function validateQueues(store: QueueStore): void {
     unsettled += queue.timed?.length ?? 0;
     if (!queue.sealed) unsettled += popped.get(queue.uid) ?? 0;
     if (queue.list?.length === 0) throw new Error(`queue ${queue.uid} has an empty list`);
+    if (queue.listExpiresAt > 0 && queue.frontEnd === 0)
+      throw new Error(`queue ${queue.uid} has a timeout that a publish would not end`);
     queue.timed?.validate();
     if (unsettled !== queue.unsettled) throw new Error(`queue ${queue.uid} miscounts its leases`);
     if (prioritised !== queue.prioritised || reserved !== queue.reserved)

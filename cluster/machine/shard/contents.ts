@@ -30,6 +30,8 @@ export interface QueueContents {
   readonly preparation: Iterable<void>;
   readonly messages: Iterable<ListedMessage>;
   readonly ids: Iterable<IdRow>;
+  /** The stamp at which the whole list expires; 0: never. */
+  readonly listExpiresAt: number;
   /** The stamp at which the message's own time to live ends; Infinity: it has none. */
   expiresAt(message: Place): number;
 }
@@ -102,6 +104,7 @@ function* queuesOf({ queues, lists }: QueueStore): Generator<QueueContents> {
       preparation: sortUnready(queue, unready),
       messages: messagesOf(queue, unready, front!, back!.reverse()),
       ids: queue.repeats?.rows() ?? [],
+      listExpiresAt: queue.ready + queue.unsettled > 0 ? queue.listExpiresAt : 0,
       expiresAt({ index, ordinal }) {
         const due = expirations?.due(index, ordinal) ?? arrivalMark;
         return due < arrivalMark ? due : Number.POSITIVE_INFINITY;

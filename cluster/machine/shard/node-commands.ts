@@ -38,7 +38,7 @@ import { mustGetWait, mustPurgeWait } from '../queue/reserves.ts';
 import { parseSelect } from '../queue/selections.ts';
 import type { NodeCommand } from './command-types.ts';
 import { publish } from './publishes.ts';
-import { applyRestored, applyRestoredIds } from './restored.ts';
+import { applyRestored, applyRestoredState } from './restored.ts';
 import { applySessionCommand } from './sessions.ts';
 import { transfer } from './transfers.ts';
 
@@ -71,7 +71,7 @@ export function applyNodeCommand(command: NodeCommand): ResultCode {
     case CommandKind.restored:
       return applyRestored(command);
     case CommandKind.restoreStep:
-      return applyRestoredIds(command);
+      return applyRestoredState(command);
     case CommandKind.list:
       return list(command);
     case CommandKind.part:
@@ -308,7 +308,7 @@ function keepValue(
 }
 
 function list({ store, header, payload, at, sink }: NodeCommand): ResultCode {
-  const given = hasLists(store.bounds) ? parseListCommand(readJson(payload, at), store.bounds.hasLocks === true) : null;
+  const given = hasLists(store.bounds) ? parseListCommand(readJson(payload, at), store.bounds) : null;
   if (given === null) return ResultCode.refused;
   return store.lists.apply(store.consumers.owner(header.id, header.incarnation, sink), given);
 }

@@ -16,6 +16,7 @@ import {
 } from '../commands.ts';
 import { readExtras } from '../extras.ts';
 import { ListEnd } from '../lists/command.ts';
+import { setTimeoutOf } from '../lists/timeouts.ts';
 import { routingKeyOf, viewPublish } from '../message-view.ts';
 import { dueTime } from '../queue/delays.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
@@ -44,11 +45,16 @@ export function applyRestored(command: NodeCommand): ResultCode {
   return code;
 }
 
-/** Adds the deduplication ids of a backup to a queue that its restore holds. No queue is held before machine version 36. */
-export function applyRestoredIds({ store, payload, at }: NodeCommand): ResultCode {
+/** Adds the deduplication ids or the list timeout of a backup to a queue that its restore holds. No queue is held before machine version 36. */
+export function applyRestoredState({ store, payload, at }: NodeCommand): ResultCode {
   const queue = store.openQueue(readGroupStream(payload, at));
   const step = parseRestoreStep(readJson(payload, at));
-  if (queue?.terms.isHeld !== true || step?.kind !== 'ids') return ResultCode.refused;
+  if (queue?.terms.isHeld !== true) return ResultCode.refused;
+  if (step?.kind === 'timeout') {
+    setTimeoutOf(store, queue, store.now + step.milliseconds);
+    return ResultCode.ok;
+  }
+  if (step?.kind !== 'ids') return ResultCode.refused;
   store.touch(queue);
   store.fold(queue.uid);
   (queue.repeats ??= new Repeats()).addRows(step.rows, store.now, repeatsMaxOf(store));
@@ -78,6 +84,7 @@ function add(command: NodeCommand, at: number, bytesBefore: number, { time, wasO
   const priority = namedPriority(flags, view.getUint8(at + publishLayout.priority));
   const [frontEnd, usualFrontEnd] = [endOf(ends & 3), endOf(ends >> 2)];
   store.touch(queue);
+  if (queue.ready === 0) queue.listExpiresAt = 0;
   if (queue.ready + queue.reserved === 0 && frontEnd + usualFrontEnd > 0)
     Object.assign(queue, { frontEnd, usualFrontEnd });
   store.lists.clients.disturb(queue);

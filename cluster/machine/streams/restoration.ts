@@ -36,9 +36,13 @@ export type ReaderState =
   | { readonly kind: 'consumers'; readonly group: string; readonly rows: readonly string[] }
   | { readonly kind: 'pending'; readonly group: string; readonly rows: readonly PendingRow[] };
 
-/** What a stream remembers in order to drop repeated publishes. A queue has `ids` too. Since machine version 36. */
+/**
+ * What a stream remembers in order to drop repeated publishes. A queue has `ids` too, and a Redis list can have a `timeout` with the time that was left.
+ * Since machine version 36.
+ */
 export type PublisherState =
   | { readonly kind: 'ids'; readonly rows: readonly IdRow[] }
+  | { readonly kind: 'timeout'; readonly milliseconds: number }
   | { readonly kind: 'producers'; readonly rows: readonly string[] };
 
 export type RestoreStep = { readonly series: number } & (
@@ -212,6 +216,7 @@ const shapes: Readonly<Record<RestoreStep['kind'], Test>> = {
   claim: step(),
   places: step({ rows: rowsOf(row(isName, isCount)) }),
   ids: step({ rows: rowsOf(isIdRow) }),
+  timeout: step({ milliseconds: (value) => isCount(value) && value <= 2 ** 48 }),
   producers: step({ rows: rowsOf(isProducerRow) }),
   group: step({ group: isText, last: isId, next: isCount }),
   consumers: step({ group: isText, rows: rowsOf(isText) }),

@@ -639,7 +639,7 @@ export class StreamMachine implements Machine {
         const step = isInForce('restores', this.#version) ? parseRestoreStep(readJson(payload, at)) : null;
         const isTooNew =
           (step?.kind === 'ids' || step?.kind === 'producers') && !isInForce('exactRestores', this.#version);
-        if (step === null || isTooNew) return ResultCode.refused;
+        if (step === null || step.kind === 'timeout' || isTooNew) return ResultCode.refused;
         return stream === undefined
           ? ResultCode.noQueue
           : JSON.stringify(applyRestoreStep(this.#state, stream, step, this.#now, this.#version));

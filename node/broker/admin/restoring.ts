@@ -99,7 +99,7 @@ export class Restoring {
     return { occupied: null, consumed };
   }
 
-  /** For a queue every step but `hold` and `ids` only looks. */
+  /** For a queue every step but `hold`, `ids` and `timeout` only looks. */
   async step(name: RestoreName, step: Readonly<Record<string, unknown>>): Promise<TargetState> {
     const { restores, metadata } = this.#cluster;
     await this.#learnOf(name);
@@ -117,8 +117,12 @@ export class Restoring {
     }
     const target = this.#targetOf(name, record);
     // Another command may have ended the hold, after it had added the ids.
-    if (full.kind === 'ids' && record !== undefined && metadata.holdOf(record.uid)?.series === name.series)
-      await asBrokerErrors(restores.addIds(target, full.rows), what);
+    if (
+      (full.kind === 'ids' || full.kind === 'timeout') &&
+      record !== undefined &&
+      metadata.holdOf(record.uid)?.series === name.series
+    )
+      await asBrokerErrors(restores.addState(target, full), what);
     const found = await this.#stateOf(target, record, what);
     const isNeedless = found.state === 'taken' || (found.position > 0 && found.position === step.messages);
     if (step.kind !== 'hold' || record === undefined || isNeedless || metadata.holdOf(record.uid) !== null)

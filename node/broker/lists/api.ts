@@ -10,6 +10,9 @@ import type { StoredMessage } from '../../message/types.ts';
 
 export type End = 'left' | 'right';
 
+/** As in `ExpireFlag`. */
+export type ExpireCondition = 'ifUntimed' | 'ifTimed' | 'ifLater' | 'ifEarlier';
+
 export const KeyType = { none: 0, list: 1, string: 2, stream: 3 } as const;
 
 /** `keys`: one name of a queue, unless more are told. Positions count from the left, and negative ones from the right. Values must never change. */
@@ -40,6 +43,16 @@ export type ListRequest = { readonly keys: readonly string[] } & (
   | { readonly kind: 'length' | 'delete' | 'watch' }
   /** Answers a `KeyType`. This and `delete` also take a stream, in a divisible transaction. */
   | { readonly kind: 'type' }
+  /** For a list or a lock. Both answer 1 if they have changed its timeout, and null for a missing key. `isAbsolute`: the time counts from 1970. */
+  | {
+      readonly kind: 'expire';
+      readonly milliseconds: number;
+      readonly isAbsolute: boolean;
+      readonly conditions: readonly ExpireCondition[];
+    }
+  | { readonly kind: 'persist' }
+  /** Answers the milliseconds of the key's timeout; 0 if it has none, and null for a missing key. */
+  | { readonly kind: 'timeout'; readonly isAbsolute: boolean }
   /** Answers null if the key exists. 0 milliseconds: for ever. */
   | { readonly kind: 'lock'; readonly token: Buffer; readonly milliseconds: number }
   /** Answers with the token of a lock, or null. */

@@ -2,6 +2,7 @@
 
 import { createHash, hash } from 'node:crypto';
 import {
+  ExpireFlag,
   type Fingerprint,
   type ListCommand,
   ListEnd,
@@ -112,6 +113,14 @@ function operationOf(request: ListRequest, keys: readonly number[], locksMax: nu
         (adds ? ProlongFlag.adds : 0) | (ifTimed ? ProlongFlag.ifTimed : 0) | (neverEnds ? ProlongFlag.neverEnds : 0);
       return ['prolong', keys, milliseconds, flags, token.toString('latin1')];
     }
+    case 'expire': {
+      const flags = request.conditions.reduce((sum, name) => sum | ExpireFlag[name], 0);
+      return ['expire', keys, request.milliseconds, flags | (request.isAbsolute ? ExpireFlag.absolute : 0)];
+    }
+    case 'persist':
+      return ['persist', keys, 0, 0];
+    case 'timeout':
+      return ['timeout', keys, 0, request.isAbsolute ? ExpireFlag.absolute : 0];
     case 'unwatch':
       throw new Error('no shard is asked to end watches');
     default:

@@ -7,6 +7,7 @@ import {
   isInForce,
   isLockKind,
   isStream,
+  isTimeoutKind,
   letterVhostOf,
   notYetInForce,
   type QueueRecord,
@@ -32,6 +33,8 @@ const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = 
   trim: 'delete waiting messages',
   remove: 'delete waiting messages',
   delete: 'delete waiting messages',
+  expire: 'delete waiting messages',
+  persist: 'delete waiting messages',
   lock: 'declare and delete queues',
   token: 'look at waiting messages',
   unlock: 'delete waiting messages',
@@ -75,6 +78,12 @@ function subscriptionError({ broker, vhost }: SessionContext, name: string): Bro
   return new BrokerError('precondition-failed', `'${name}' was not deleted: it is ${kind}. ${advice}`);
 }
 
+const streamTimeoutError = (name: string): BrokerError =>
+  new BrokerError(
+    'precondition-failed',
+    `'${name}' is a stream, and only lists and locks can expire. Limit the stream with MAXLEN or MINID, or with a policy that sets max-age`,
+  );
+
 export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
   const { rights } = session;
   const early = reservedKey(keys) ?? session.lateRefusal();
@@ -91,7 +100,8 @@ export function refusalOf(session: SessionContext, { kind, keys }: ListRequest):
     const refused = rights.refusal(operations[kind] ?? 'ask for one queue', 'queue', key);
     if (refused !== null) return refused;
   }
-  return kind === 'delete' ? subscriptionError(session, keys[0]!) : null;
+  if (kind === 'expire' && namesStream(session, keys[0]!)) return streamTimeoutError(keys[0]!);
+  return kind === 'delete' || kind === 'expire' ? subscriptionError(session, keys[0]!) : null;
 }
 
 export const wrongType = (name: string, why: string): BrokerError =>
@@ -137,6 +147,8 @@ export function locate(
     return new BrokerError('unavailable', notYetInForce('entries', 'a lock', metadata));
   if (!isInForce('lists', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('lists', 'a list', metadata));
+  if (!isInForce('keyTimeouts', metadata.machineVersion) && requests.some(({ kind }) => isTimeoutKind(kind)))
+    return new BrokerError('unavailable', notYetInForce('keyTimeouts', 'the timeout of a key', metadata));
   const first = requests[0]?.kind;
   let anchor = first === 'check' || first === 'watch' ? watched : null;
   const missing: string[] = [];
@@ -156,7 +168,7 @@ export function locate(
       if (queue === undefined || (isOfLock && isOfHeldLock(requests))) {
         if (kind === 'push' || (kind === 'move' && key === keys[1])) missing.push(key);
         if (isOfLock) lock = key;
-        else if (kind === 'type' || kind === 'delete' || kind === 'watch') unknown.add(key);
+        else if (kind === 'type' || kind === 'delete' || kind === 'watch' || isTimeoutKind(kind)) unknown.add(key);
         continue;
       }
       const why = unfitness(session, queue);

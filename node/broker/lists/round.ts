@@ -67,6 +67,8 @@ export class Round {
   /** From the note `popped` to its last item: the place of its list; else -1. */
   #list = -1;
   #token: Token | null = null;
+  /** The upper part of the next number. */
+  #high = 0;
   #stop: Stop | null = null;
   /** The end of the wait was not applied in time. */
   #isLost = false;
@@ -202,7 +204,8 @@ export class Round {
     const { requests } = this.transactions[this.#done]!;
     this.link.shift();
     if (this.#token !== null) this.#addToToken(this.#token, value);
-    else if (note === ListNote.number) this.#answer(requests[this.#at]!.kind === 'type' ? typeOf(value) : value);
+    else if (note === ListNote.number) this.#answerNumber(requests[this.#at]!, value);
+    else if (note === ListNote.high) this.#high = value * 2 ** 32;
     else if (note === ListNote.token) this.#addToToken({ bytes: Buffer.alloc(value + 3), length: value, at: 0 }, null);
     else if (note === ListNote.crowded) this.#answer(crowded(this.#owner.session.broker.options.lists.locksMax));
     else if (note === ListNote.isList) this.#answer(wrongType(requests[this.#at]!.keys[0]!, 'a list'));
@@ -223,6 +226,10 @@ export class Round {
     else if (note === ListNote.unhashed) [this.#stop, this.#items] = [{ kind: 'unhashed', hashes: [] }, value];
     else this.#stop = { kind: 'again' };
     return 0;
+  }
+
+  #answerNumber({ kind }: ListRequest, value: number): void {
+    this.#answer(kind === 'type' ? typeOf(value) : kind === 'timeout' ? this.#high + value : value);
   }
 
   #addToToken(token: Token, word: number | null): void {

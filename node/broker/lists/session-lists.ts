@@ -47,6 +47,8 @@ const madeAtOnceMax = 64;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
 
+const takingStreams = new Set<ListRequest['kind']>(['type', 'delete', 'timeout', 'persist']);
+
 interface Watches extends Anchor {
   readonly keys: Set<string>;
   /** One has failed, or the shard may have forgotten them. */
@@ -248,6 +250,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** The requests are of one kind. */
   #askStreams([first, ...others]: readonly ListRequest[]): void {
     if (first!.kind === 'type') return this.#fail(1, KeyType.stream);
+    // A stream has no timeout.
+    if (first!.kind !== 'delete') return this.#fail(1, 0);
     if (others.length > 0) this.#replaceFirst([{ requests: [first!] }, { requests: others, isDivisible: true }]);
     const goOn = this.#pause();
     deleteStream(this.session, first!.keys[0]!, (outcome) => {
@@ -264,7 +268,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   }
 
   isOfStream({ kind, keys }: ListRequest): boolean {
-    return (kind === 'type' || kind === 'delete') && namesStream(this.session, keys[0]!);
+    return takingStreams.has(kind) && namesStream(this.session, keys[0]!);
   }
 
   /** A pop from lists of several shards tries one list at a time, and all again once one has an element. */

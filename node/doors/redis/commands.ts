@@ -14,12 +14,14 @@ import { entryCommands } from './streams/entry-commands.ts';
 import { groupCommands } from './streams/group-commands.ts';
 import { readCommands } from './streams/read-commands.ts';
 import { transactionCalls } from './streams/transactions.ts';
+import { timeoutCommands } from './timeout-commands.ts';
 import { optionOf, subcommandOf, textOf, type Words } from './words.ts';
 
 const table = new Map<string, Command>(
   Object.entries({
     ...connectionCommands,
     ...keyCommands,
+    ...timeoutCommands,
     ...listCommands,
     ...channelCommands,
     ...entryCommands,
@@ -30,7 +32,7 @@ const table = new Map<string, Command>(
 );
 const ownArities = new Map(Object.entries({ MULTI: 1, EXEC: 1, DISCARD: 1, WATCH: -2, UNWATCH: 1 }));
 const forSubscribers = new Set(['PING', 'QUIT', 'RESET']);
-const besideStreams = new Set<ListRequest['kind']>(['type', 'delete', 'lock', 'token', 'unlock', 'prolong']);
+const besideStreams = new Set<ListRequest['kind']>(['type', 'delete', 'lock', 'token', 'unlock', 'prolong', 'timeout']);
 
 export const commandNames: readonly string[] = [...table.keys(), ...ownArities.keys()];
 export const weightOf = (name: string): number => table.get(name)?.weight ?? 1;
@@ -180,6 +182,8 @@ export class Commands {
 function problemOfSteps(calls: readonly Call[]): string | null {
   const read = new Set<string>();
   for (const { requests, reads = [], empties = [] } of calls) {
+    if (requests.some(({ kind }) => kind === 'expire' || kind === 'persist'))
+      return 'a transaction with commands on streams cannot change a timeout, and a stream cannot expire: limit it with MAXLEN or MINID';
     if (requests.some(({ kind }) => !besideStreams.has(kind)))
       return 'commands on streams and on lists cannot be in one transaction';
     const emptied = empties.find((key) => read.has(key));

@@ -16,6 +16,8 @@ const lasting = new Set<ListRequest['kind']>([
   'trim',
   'remove',
   'delete',
+  'expire',
+  'persist',
   'lock',
   'unlock',
   'prolong',

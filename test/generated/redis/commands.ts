@@ -35,6 +35,8 @@ const table: readonly (readonly [string, RegExp, ...string[]])[] = [
   ['LREM', integer, 'key index value'],
   ['LPOS', /^([:*_]|\$-1)/, 'key value', 'key value RANK index COUNT count MAXLEN count'],
   ['DEL UNLINK EXISTS', integer, 'key+', 'key+', 'any+'],
+  ['EXPIRE PEXPIRE EXPIREAT PEXPIREAT', integer, 'key count', 'key count XX GT', 'any index NX'],
+  ['TTL PTTL EXPIRETIME PEXPIRETIME PERSIST', integer, 'key', 'any'],
   ['TYPE', /^\+(list|stream|string|none)/, 'any'],
   [
     'XADD',
