@@ -10,6 +10,7 @@ export {
   type RestoreTarget,
   type Scope,
 } from './backup/api.ts';
+export { chunksOf as inChunks } from './backup/chunks.ts';
 export { type CutNote, frameBytes, framesIn, messageOf, noteOf, type StreamOutline } from './backup/frames.ts';
 export { crc32, crc32c } from './checksums/sums.ts';
 export type { Cluster, JoinRequest } from './cluster.ts';
@@ -168,6 +169,8 @@ export type {
   KnownTimes,
   Obstacle,
 } from './machine/streams/entries/command.ts';
+export { idsInAllGroupsMax } from './machine/streams/entries/command.ts';
+export { deletedRunsMax } from './machine/streams/entries/deleting.ts';
 export type { StreamLockCommand, TimedGroup } from './machine/streams/entries/locks.ts';
 export { parseMaxAge } from './machine/streams/limits.ts';
 export type { KnownProducer } from './machine/streams/producers.ts';

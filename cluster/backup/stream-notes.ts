@@ -31,9 +31,12 @@ export function* streamNotes(machine: StreamMachine, isSelected: (uid: number) =
   }
 }
 
-function* readersOf({ firstPlaces, places, redisGroups }: Stream): Generator<ReaderState> {
+function* readersOf({ firstPlaces, places, redisGroups, deleted }: Stream): Generator<ReaderState> {
   for (const rows of chunksOf([...(firstPlaces ?? []), ...(places ?? [])], rowsMax)) yield { kind: 'places', rows };
   for (const [name, group] of redisGroups ?? []) yield* groupStates(name, group);
+  if (deleted === null) return;
+  const chunks = deleted.runCount === 0 ? [[]] : chunksOf(deleted.runsFrom(0), shortRowsMax);
+  for (const rows of chunks) yield { kind: 'deleted', highest: deleted.highest, rows };
 }
 
 function* publishersOf({ repeats, producers }: Stream): Generator<PublisherState> {

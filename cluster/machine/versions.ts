@@ -307,6 +307,8 @@ export const since = {
   twoPhaseCommits: 36,
   /** The operation `clear` of `CommandKind.entries`. */
   clearedStreams: 36,
+  /** The operations `delete` and `acknowledgeAndDelete` of `CommandKind.entries`. */
+  deletedEntries: 36,
   /** `TimeoutOperation` of `CommandKind.list`. */
   keyTimeouts: 36,
   /** `RestoreCommand`, and the steps of a restore that bring a `PublisherState`. */

@@ -33,7 +33,7 @@ export const appendedEntry = (key: Buffer, properties: Buffer, body: Buffer): Ne
 });
 
 export function operationStep(stream: number, operation: EntryOperation): StreamStep {
-  const isCostly = !isPrompt(operation.kind);
+  const isCostly = !isPrompt(operation);
   return { stream, json: JSON.stringify(isCostly ? { ...operation, isRetried: true } : operation), isCostly };
 }
 

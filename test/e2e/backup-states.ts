@@ -390,6 +390,7 @@ async function addRedis({ site, draw, made }: Context) {
     for (const consumer of ['ann', '__proto__'])
       await ask(['XREADGROUP', 'GROUP', 'workers', consumer, 'COUNT', draw.between(1, 2), 'STREAMS', stream, '>']);
     await ask(['XACK', stream, 'workers', draw.pick(ids)]);
+    await ask(['XDEL', stream, ids.at(-2)!]);
     await ask(['XGROUP', 'CREATE', newKey('entries'), 'early', '$', 'MKSTREAM']);
     close();
   }

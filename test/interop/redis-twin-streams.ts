@@ -78,6 +78,7 @@ function streamShapes(
       [2, 'XTRIM', key, threshold, surplus],
     ],
     others: [
+      [6, 'XDEL', key, ids],
       [4, 'XRANGE', key, bound('-'), bound('+'), maybe(of('COUNT'), count), surplus],
       [3, 'XREVRANGE', key, bound('+'), bound('-'), maybe(of('COUNT'), count), surplus],
       [4, 'XREAD', reading, surplus, of('STREAMS streams'), positions(start), surplus],
@@ -111,7 +112,7 @@ function streamShapes(
       [2, 'XGROUP', of('CREATECONSUMER DELCONSUMER'), key, group, consumer, excess],
       [4, 'XINFO', of('STREAM groups GROUPS'), key, excess],
       [2, 'XINFO', of('CONSUMERS'), key, group, excess],
-      [1, 'XADD XLEN XRANGE XREAD XREADGROUP XACK XPENDING XCLAIM XAUTOCLAIM XTRIM', some(key, 0, 1)],
+      [1, 'XADD XLEN XRANGE XREAD XREADGROUP XACK XPENDING XCLAIM XAUTOCLAIM XTRIM XDEL', some(key, 0, 1)],
     ],
   };
 }
@@ -282,7 +283,8 @@ function consumersOf(words: Command, reply: string): Command[] {
 
 /** Warren checks the words of a command before its key and its group, and redis-server often after them. */
 function hasTwoFaults([name]: Command, ours: string, theirs: string): boolean {
-  const isOfState = /^-(NOGROUP|WRONGTYPE|ERR The XGROUP)/m.test(theirs) || (name === 'XACK' && /^:0/m.test(theirs));
+  const isOfState =
+    /^-(NOGROUP|WRONGTYPE|ERR The XGROUP)/m.test(theirs) || (/^X(ACK|DEL)$/.test(name!) && /^:0/m.test(theirs));
   return isOfState && /^-ERR (Invalid|Unrecognized|The \$ ID)/m.test(ours);
 }
 

@@ -15,7 +15,8 @@ import { type IdRow, isIdRow, Repeats } from '../queue/repeats.ts';
 import { parseByKind, shaped, type Test } from '../shapes.ts';
 import { isInForce } from '../versions.ts';
 import { ConsumerGroups, isOffset, type RestoredOffset } from './consumer-groups.ts';
-import type { EntryId } from './entries/command.ts';
+import type { EntryId, OffsetRun } from './entries/command.ts';
+import { DeletedEntries } from './entries/deleted.ts';
 import { RedisGroup } from './entries/group.ts';
 import { evictionLimit } from './named-readers.ts';
 import type { BodyStart } from './parts.ts';
@@ -29,9 +30,10 @@ import { Participant } from './transactions/participant.ts';
 /** A pending entry of a group of Redis's clients. */
 export type PendingRow = readonly [consumer: string, id: EntryId, deliveredAt: number, deliveries: number];
 
-/** What a stream knows of its readers, in pieces of a bounded size. A group comes before its consumers and pending entries. */
+/** What a stream knows of its readers, and which entries Redis clients no longer see, in pieces of a bounded size. A group comes before its consumers and pending entries. */
 export type ReaderState =
   | { readonly kind: 'places'; readonly rows: readonly (readonly [name: string, next: number])[] }
+  | { readonly kind: 'deleted'; readonly highest: EntryId; readonly rows: readonly OffsetRun[] }
   | { readonly kind: 'group'; readonly group: string; readonly last: EntryId; readonly next: number }
   | { readonly kind: 'consumers'; readonly group: string; readonly rows: readonly string[] }
   | { readonly kind: 'pending'; readonly group: string; readonly rows: readonly PendingRow[] };
@@ -136,9 +138,10 @@ export function applyRestoreStep(
     } else if (step.kind === 'places')
       for (const [name, next] of step.rows)
         stream.storePlace(name, next, evictionLimit(version, state.bounds.placesMax));
-    else if ('group' in step) {
+    else if ('group' in step || step.kind === 'deleted') {
       state.entries.count(stream, -1);
-      restoreGroup(stream, step, now, version);
+      if (step.kind === 'deleted') restoreDeleted(stream, step);
+      else restoreGroup(stream, step, now, version);
       state.entries.count(stream, 1);
     }
   }
@@ -150,9 +153,19 @@ function stateOf({ restored, next }: Stream, series: number): RestoreAnswer['sta
   return next === 0 ? 'free' : 'taken';
 }
 
+function restoreDeleted(stream: Stream, { highest, rows }: ReaderState & { readonly kind: 'deleted' }): void {
+  const deleted = (stream.deleted ??= new DeletedEntries());
+  deleted.highest = highest;
+  for (const [first, given] of rows) {
+    // The last records may be lost, and new ones get their offsets.
+    const next = Math.min(given, stream.next);
+    if (first < next && next <= (deleted.runFrom(first)?.[0] ?? next)) deleted.add(first, next);
+  }
+}
+
 function restoreGroup(
   stream: Stream,
-  step: Exclude<ReaderState, { readonly kind: 'places' }>,
+  step: Exclude<ReaderState, { readonly kind: 'places' | 'deleted' }>,
   now: number,
   version: number,
 ): void {
@@ -218,6 +231,7 @@ const shapes: Readonly<Record<RestoreStep['kind'], Test>> = {
   ids: step({ rows: rowsOf(isIdRow) }),
   timeout: step({ milliseconds: (value) => isCount(value) && value <= 2 ** 48 }),
   producers: step({ rows: rowsOf(isProducerRow) }),
+  deleted: step({ highest: isId, rows: rowsOf(row(isCount, isCount)) }),
   group: step({ group: isText, last: isId, next: isCount }),
   consumers: step({ group: isText, rows: rowsOf(isText) }),
   pending: step({ group: isText, rows: rowsOf(row(isText, isId, isCount, isCount)) }),

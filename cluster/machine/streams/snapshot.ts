@@ -15,7 +15,7 @@ import { ClosedRange, Ranges } from './ranges.ts';
 import { readRestoredState, writeRestored } from './restoration.ts';
 import { rowWords, Stream } from './stream.ts';
 import { captureTransactions, type Transactions } from './transactions/transactions.ts';
-import { readTrimmed, writeTrimmed } from './trimming.ts';
+import { captureHidden, restoreHidden } from './trimming.ts';
 
 const never = Number.POSITIVE_INFINITY;
 /** Words written before it is looked whether a piece is long enough. */
@@ -36,7 +36,7 @@ export function snapshotOf(
     writeStream(writer, stream, version);
     stream.repeats?.capture(sections);
     if (!isInForce('entries', version)) continue;
-    writeTrimmed(writer, stream.trimmed);
+    captureHidden(sections, stream);
     captureGroups(sections, stream.redisGroups);
     if (isInForce('transactions', version)) captureTransactions(sections, stream);
     if (isInForce('restores', version)) writeRestored(writer, stream.restored);
@@ -113,7 +113,7 @@ export function* restoreTables(
     if (reader.u8() === 1) yield* (stream.repeats = new Repeats()).restore(reader);
     streams.set(stream.uid, stream);
     if (!isInForce('entries', version)) continue;
-    stream.trimmed = readTrimmed(reader);
+    yield* restoreHidden(reader, stream);
     stream.redisGroups = yield* restoreGroups(reader);
     if (isInForce('transactions', version)) yield* transactions.restore(reader, stream);
     if (isInForce('restores', version)) stream.restored = readRestoredState(reader);

@@ -638,7 +638,8 @@ export class StreamMachine implements Machine {
         const stream = streams.get(readGroupStream(payload, at));
         const step = isInForce('restores', this.#version) ? parseRestoreStep(readJson(payload, at)) : null;
         const isTooNew =
-          (step?.kind === 'ids' || step?.kind === 'producers') && !isInForce('exactRestores', this.#version);
+          (step?.kind === 'ids' || step?.kind === 'producers' || step?.kind === 'deleted') &&
+          !isInForce('exactRestores', this.#version);
         if (step === null || step.kind === 'timeout' || isTooNew) return ResultCode.refused;
         return stream === undefined
           ? ResultCode.noQueue

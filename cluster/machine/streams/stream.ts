@@ -8,6 +8,7 @@ import { repeatsMax } from '../queue/features.ts';
 import { Repeats } from '../queue/repeats.ts';
 import { type Compacted, notCompacted } from './compacted.ts';
 import type { ConsumerGroups } from './consumer-groups.ts';
+import type { DeletedEntries } from './entries/deleted.ts';
 import type { RedisGroup } from './entries/group.ts';
 import type { Extent } from './extents.ts';
 import { StreamLedger } from './ledger.ts';
@@ -129,6 +130,8 @@ export class Stream {
   redisGroups: Map<string, RedisGroup> | null = null;
   /** Redis's clients see no entry before `first`. The records before `ripe` go at `ripeAt` (`trimming.ts`). */
   trimmed: { readonly first: number; readonly ripe: number; readonly ripeAt: number } | null = null;
+  /** Further entries that Redis clients do not see; null: XDEL has never removed one. */
+  deleted: DeletedEntries | null = null;
   /** Idempotent producers; null: it never had one. */
   producers: Producers | null = null;
   /** When a new producer was last refused, and the lowest refused sequence of the latest ones (`producer-places.ts`); null: none was lately. */

@@ -9,8 +9,8 @@ import type { EntryAnswers, EntryId, EntryKind, EntryOperation } from '../../../
 import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
-/** Which right a request takes. `see`: any. */
-export type EntryUse = 'add' | 'trim' | 'delete' | 'read' | 'see';
+/** The permission that a request needs. `see`: any. `remove` deletes single entries, and `delete` the stream. */
+export type EntryUse = 'add' | 'trim' | 'remove' | 'delete' | 'read' | 'see';
 
 /** What a command of a transaction passes with its requests. */
 export interface Steps {
@@ -82,14 +82,24 @@ export type StreamState = Omit<EntryAnswers['state'], 'places'> & {
   readonly offsets: readonly number[];
 };
 
+/** The first `count` entries from the first bound to before the second, or the last ones. A missing bound is the end of the stream. */
+export interface Selection {
+  readonly bounds: readonly EntryId[];
+  /** May be infinite. */
+  readonly count: number;
+  readonly isBackwards: boolean;
+}
+
 /** One stream, and no later one of its name. Null answers: it was deleted, or has no such group. */
 export interface EntryStream {
   readonly uid: number;
   ask<Kind extends EntryKind>(request: EntryRequest<Kind>): Promise<EntryAnswers[Kind] | null>;
   locate(bounds: readonly EntryId[]): Promise<StreamState | null>;
+  /** `spans`: the selected entries, in the order of reading. */
+  select(selection: Selection): Promise<{ readonly state: StreamState; readonly spans: readonly Span[] } | null>;
   /** The offset after its last entry. Costs no write, and may be out of date. Null: only `locate` can tell. */
   end(): Promise<number | null>;
-  /** Reads entries that an answer has named, and leaves out those that were trimmed since. Backwards it takes one span. */
+  /** Reads entries that an answer has named, and leaves out those that were trimmed since. Backwards, the spans must descend. */
   read(spans: readonly Span[], isBackwards?: boolean): AsyncIterableIterator<EntryPiece>;
   /** Counts entries that the client gets. */
   delivered(count: number): void;

@@ -13,21 +13,41 @@ import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
-import { foreignStreamError, reservedKey, wrongType } from '../lists/keys.ts';
+import { foreignStreamError, isRedisStream, namesStream, reservedKey, wrongType } from '../lists/keys.ts';
 import { declareQueue } from '../topology/topology.ts';
 import type { EntryUse } from './api.ts';
 
 /** Other protocols can only read a stream with `read`, so to remove its records takes more. */
 const operations: Readonly<Record<Exclude<EntryUse, 'add'>, QueueOperation>> = {
   trim: 'declare and delete queues',
+  remove: 'declare and delete queues',
   delete: 'declare and delete queues',
   read: 'receive messages',
   see: 'ask for one queue',
 };
 
-export const refusalOf = ({ rights }: SessionContext, key: string, use: EntryUse): BrokerError | null =>
-  reservedKey([key]) ??
-  (use === 'add' ? rights.refusal('publish messages', 'exchange', '') : rights.refusal(operations[use], 'queue', key));
+export function refusalOf(session: SessionContext, key: string, use: EntryUse): BrokerError | null {
+  const { rights } = session;
+  return (
+    reservedKey([key]) ??
+    (use === 'add'
+      ? rights.refusal('publish messages', 'exchange', '')
+      : rights.refusal(operations[use], 'queue', key)) ??
+    (use === 'remove' ? removalError(session, key) : null)
+  );
+}
+
+/** Other protocols still read a deleted entry for a while, so entries of their streams cannot be deleted. */
+function removalError(session: SessionContext, key: string): BrokerError | null {
+  const { metadata } = session.broker.cluster;
+  if (!isInForce('deletedEntries', metadata.machineVersion))
+    return new BrokerError('unavailable', notYetInForce('deletedEntries', 'the deletion of single entries', metadata));
+  if (!namesStream(session, key) || isRedisStream(session, metadata.queue(session.vhost, key)!)) return null;
+  return new BrokerError(
+    'precondition-failed',
+    `no entry of stream '${key}' was deleted: the stream belongs to another protocol, whose clients would still read the entry. Acknowledge with XACK, and remove old entries with XTRIM`,
+  );
+}
 
 /** Null: there is none. */
 export function findStream(session: SessionContext, key: string, use: EntryUse): QueueRecord | BrokerError | null {

@@ -21,6 +21,8 @@ const timedBytesMax = 16 * 1024 * 1024;
 /** Times that a group gets beyond those it needs now, so that its next reads take one write each. With `redis.pending.reply.max` they fit into an operation. */
 const timedAhead = 1_024;
 
+const lengthOf = (spans: readonly Span[]): number => spans.reduce((sum, [first, next]) => sum + next - first, 0);
+
 const late = ({ name }: QueueRecord): BrokerError =>
   new BrokerError('unavailable', `entries of '${name}' were not read in time: no node with its records answers`);
 
@@ -41,7 +43,7 @@ export class Records {
   }
 
   forwards(spans: readonly Span[]): AsyncIterableIterator<EntryPiece> {
-    let left = spans.reduce((sum, [first, next]) => sum + next - first, 0);
+    let left = lengthOf(spans);
     let [at, from] = [0, spans[0]?.[0] ?? 0];
     return iterate(async () => {
       while (at < spans.length) {
@@ -56,19 +58,22 @@ export class Records {
     });
   }
 
-  backwards([first, next]: Span): AsyncIterableIterator<EntryPiece> {
-    let [end, window] = [next, 4];
+  backwards(spans: readonly Span[]): AsyncIterableIterator<EntryPiece> {
+    let left = lengthOf(spans);
+    let [at, end, window] = [0, spans[0]?.[1] ?? 0, 4];
     return iterate(async () => {
-      while (end > first) {
+      while (at < spans.length) {
+        const [first] = spans[at]!;
         const entries = await this.#firstOfWindow(Math.max(first, end - window), end);
         if (entries.length === 0) break;
         if (entries.at(-1)!.offset < end - 1) {
           window = Math.min(entries.length, window >> 1);
           continue;
         }
-        end = entries[0]!.offset;
+        left -= end - entries[0]!.offset;
+        end = entries[0]!.offset > first ? entries[0]!.offset : (spans[++at]?.[1] ?? 0);
         window = Math.min(4 * window, windowMax, Math.ceil((pieceBytesMax * entries.length) / sumOf(entries)));
-        return this.#pieceOf(entries.toReversed(), end - first);
+        return this.#pieceOf(entries.toReversed(), left);
       }
       return null;
     });

@@ -3,6 +3,7 @@
 // State owned: that of `rounds.ts` and `waiting.ts`.
 
 import {
+  deletedRunsMax,
   type EntryAnswer,
   type EntryAnswers,
   type EntryId,
@@ -33,6 +34,7 @@ import type { StreamReader } from './deliveries.ts';
 import { refusalOf } from './keys.ts';
 import { Records } from './records.ts';
 import { type Done, type Job, Rounds } from './rounds.ts';
+import { selectionRequest, selectSpans } from './selection.ts';
 import { commitTransaction, takePlanned } from './transactions.ts';
 import { Waiting } from './waiting.ts';
 
@@ -109,7 +111,12 @@ export class SessionEntries implements BrokerEntries {
       uid: stream.uid,
       ask: (request) =>
         (request.kind === 'deliver' ? this.#deliver(job, stream, request as never) : this.#ask(job, request)) as never,
-      locate: (bounds) => this.#locate(job, records, bounds),
+      locate: (bounds) => this.#locate(job, records, { kind: 'state', bounds }),
+      select: async (selection) => {
+        const state = await this.#locate(job, records, selectionRequest(selection));
+        const ask = (request: EntryRequest<'state'>) => this.#ask({ ...job, steps: null }, request);
+        return state && { state, spans: await selectSpans(selection, state, ask) };
+      },
       end: () =>
         new Promise((resolve) =>
           cluster.streamStatus(
@@ -120,7 +127,7 @@ export class SessionEntries implements BrokerEntries {
               this.#session.isOpen && resolve(!status || status.isLocked || 'stable' in status ? null : status.next),
           ),
         ),
-      read: (spans, isBackwards) => (isBackwards ? records.backwards(spans[0]!) : records.forwards(spans)),
+      read: (spans, isBackwards) => (isBackwards ? records.backwards(spans) : records.forwards(spans)),
       delivered: (count) => tallies.read(this.#session.traffic, stream.uid, count),
     };
   }
@@ -178,12 +185,12 @@ export class SessionEntries implements BrokerEntries {
     }
   }
 
-  async #locate(job: Job, records: Records, bounds: readonly EntryId[]): Promise<StreamState | null> {
-    const state = await this.#ask(job, { kind: 'state', bounds });
+  async #locate(job: Job, records: Records, request: EntryRequest<'state'>): Promise<StreamState | null> {
+    const state = await this.#ask(job, request);
     if (state === null) return null;
     const offsets: number[] = [];
     for (const [at, { offset, isExact }] of state.places.entries())
-      offsets.push(isExact ? offset : await records.locate(bounds[at]!, [offset, state.next]));
+      offsets.push(isExact ? offset : await records.locate(request.bounds[at]!, [offset, state.next]));
     return { ...state, offsets };
   }
 }
@@ -197,7 +204,8 @@ function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }
     groups: `the stream '${key}' has ${groups} consumer groups (redis.groups.max)`,
     consumers: `this group of '${key}' has ${consumers} consumers with pending entries (redis.consumers.max)`,
     pending: `this group of '${key}' has ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
-    all: `the streams beside '${key}' have too many groups, consumers and pending entries together: acknowledge or delete some`,
+    deleted: `the stream '${key}' has ${deletedRunsMax} gaps of deleted entries: delete the entries between these gaps, or trim the stream with XTRIM`,
+    all: `the streams beside '${key}' have too many groups, consumers, pending entries and gaps of deleted entries together: acknowledge, trim or delete some`,
   };
   return new BrokerError('limit-reached', texts[obstacle.of]);
 }

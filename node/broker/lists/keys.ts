@@ -54,7 +54,7 @@ export function namesStream({ broker: { cluster }, vhost }: SessionContext, key:
 }
 
 /** A cleanup script deletes every key that it finds, so Redis clients list and delete only the streams that they created. */
-const isRedisStream = ({ broker }: SessionContext, { uid, arguments: declared }: QueueRecord): boolean =>
+export const isRedisStream = ({ broker }: SessionContext, { uid, arguments: declared }: QueueRecord): boolean =>
   declared[redisStreamArgument] === true && broker.cluster.metadata.topics.partitionOf(uid) === undefined;
 
 export function foreignStreamError(session: SessionContext, name: string): BrokerError | null {

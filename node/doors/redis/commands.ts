@@ -10,6 +10,7 @@ import { keyCommands, requestsOf } from './key-commands.ts';
 import { asOk, listCommands } from './list-commands.ts';
 import { lockCommands } from './lock-commands.ts';
 import type { Call, Client, Command, Done } from './service.ts';
+import { deleteCommands } from './streams/delete-commands.ts';
 import { entryCommands } from './streams/entry-commands.ts';
 import { groupCommands } from './streams/group-commands.ts';
 import { readCommands } from './streams/read-commands.ts';
@@ -25,6 +26,7 @@ const table = new Map<string, Command>(
     ...listCommands,
     ...channelCommands,
     ...entryCommands,
+    ...deleteCommands,
     ...groupCommands,
     ...readCommands,
     ...lockCommands,

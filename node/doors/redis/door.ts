@@ -27,6 +27,7 @@ export const redisDoor: ConnectionDoor = {
       'XGROUP',
       'XREADGROUP',
       'XACK',
+      'XACKDEL',
       'XPENDING',
       'XCLAIM',
       'XAUTOCLAIM',
@@ -48,6 +49,8 @@ export const redisDoor: ConnectionDoor = {
     'move messages to other queues': ['LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH'],
     'declare and delete queues': [
       'XTRIM',
+      'XDEL',
+      'XACKDEL',
       'SET',
       'a command that makes a queue or a stream',
       'XADD that trims',
@@ -70,7 +73,7 @@ export const redisDoor: ConnectionDoor = {
     'connect, and use channels': [
       ...['HELLO', 'AUTH', 'SELECT', 'RESET', 'QUIT', 'PING', 'ECHO', 'TIME', 'INFO', 'CONFIG', 'COMMAND', 'CLIENT'],
       ...['MULTI', 'EXEC', 'DISCARD', 'UNWATCH', 'UNSUBSCRIBE', 'PUNSUBSCRIBE', 'SUNSUBSCRIBE'],
-      ...['SCRIPT', 'XDEL', 'XSETID'],
+      ...['SCRIPT', 'XSETID'],
     ],
   },
   ports: (settings) => [

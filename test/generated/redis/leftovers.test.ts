@@ -71,7 +71,7 @@ it.for(['tight', 'default'] as const)(
       expect(leftovers(), message).toEqual([]);
     }
     // EVAL succeeds only with the text of a script of redis-py.
-    const refused = ['EVAL', 'XDEL', 'XSETID'];
+    const refused = ['EVAL', 'XSETID'];
     const depths = [
       ...lasting.filter((name) => !refused.includes(name)),
       'QUEUED',

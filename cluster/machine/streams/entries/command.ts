@@ -14,6 +14,9 @@ export type EntryId = readonly [time: number, offset: number];
 
 export const compareIds = (a: EntryId, b: EntryId): number => a[0] - b[0] || a[1] - b[1];
 
+/** The offsets [first, next). */
+export type OffsetRun = readonly [first: number, next: number];
+
 /** The times of consecutive records, which a node has read for the machine. No record lies between `from` and `first`. */
 export interface KnownTimes {
   readonly from: number;
@@ -50,13 +53,24 @@ interface Start {
 }
 
 export interface EntryOperations {
-  /** Finds the first entry that is not before each bound. */
-  state: { readonly bounds: readonly EntryId[] };
+  /** Finds the first entry that is not before each bound. `scan` lists `count` runs of deleted entries from the first bound, backwards from the second, or from `offset`. */
+  state: {
+    readonly bounds: readonly EntryId[];
+    readonly scan?: { readonly count: number; readonly isBackwards: boolean; readonly offset?: number };
+  };
   /** Keeps so many entries, or those from an offset or an id on. Removes `limit` at most; 0: any number. */
   trim: { readonly keep?: number; readonly offset?: number; readonly id?: EntryId; readonly limit: number };
   /** Removes all entries and consumer groups. `trim` and `destroy` cannot do this: another client could create a group after the node has listed them. */
   clear: object;
   acknowledge: { readonly group: string; readonly ids: readonly EntryId[] };
+  /** Since state-machine version 36, like the next one. `ids`: the node has found them in the stream with the uid `stream`. */
+  delete: { readonly stream: number; readonly ids: readonly EntryId[] };
+  /** Deletes the entries that are pending in the group. Other groups `keep` them pending, or `delete` them too; with `wait`, an entry stays while a group needs it. */
+  acknowledgeAndDelete: {
+    readonly group: string;
+    readonly ids: readonly EntryId[];
+    readonly references: 'keep' | 'delete' | 'wait';
+  };
   create: Start & { readonly limits: GroupLimits };
   move: Start;
   destroy: { readonly group: string };
@@ -105,6 +119,21 @@ export interface FoundPlace {
   readonly isExact: boolean;
 }
 
+/** What a stream knows of its deleted entries. */
+export interface Deletions {
+  /** Those behind the first entry. */
+  readonly count: number;
+  readonly highest: EntryId;
+  /** The offset behind the last entry that is left. */
+  readonly end: number;
+  /** The result of a scan: all runs within the offsets [first, next), ascending. */
+  readonly window?: { readonly first: number; readonly next: number; readonly runs: readonly OffsetRun[] };
+}
+
+/** As XACKDEL reports it. */
+export const DeletionResult = { notPending: -1, deleted: 1, stillNeeded: 2 } as const;
+export type DeletionResult = (typeof DeletionResult)[keyof typeof DeletionResult];
+
 export interface EntryAnswers {
   state: {
     readonly first: number;
@@ -112,11 +141,15 @@ export interface EntryAnswers {
     readonly last: EntryId;
     readonly groups: number;
     readonly places: readonly FoundPlace[];
+    /** Absent: no entry was ever deleted. */
+    readonly deleted?: Deletions;
   };
   /** Not exact: entries before the id may be left. */
   trim: { readonly removed: number; readonly isExact: boolean };
   clear: true;
   acknowledge: number;
+  delete: number;
+  acknowledgeAndDelete: readonly DeletionResult[];
   /** False: it exists. */
   create: boolean;
   move: true;
@@ -126,10 +159,15 @@ export interface EntryAnswers {
   join: boolean;
   /** How many entries the consumer had pending. */
   leave: number;
-  /** The offsets [first, next). The group continues at `next`. */
-  deliver: { readonly first: number; readonly next: number; readonly isAtEnd: boolean };
-  /** Ids before the offset `first` were trimmed. */
-  repeat: { readonly ids: readonly EntryId[]; readonly first: number };
+  /** The offsets [first, next), or only the `spans` among them if entries were deleted. The group continues at `next`. */
+  deliver: {
+    readonly first: number;
+    readonly next: number;
+    readonly isAtEnd: boolean;
+    readonly spans?: readonly OffsetRun[];
+  };
+  /** Ids before the offset `first` were trimmed. `deleted`: the offsets of further ids without an entry. */
+  repeat: { readonly ids: readonly EntryId[]; readonly first: number; readonly deleted?: readonly number[] };
   claim: readonly EntryId[];
   claimFrom: { readonly ids: readonly EntryId[]; readonly trimmed: readonly EntryId[]; readonly next: EntryId };
   summary: {
@@ -155,19 +193,22 @@ export interface EntryAnswers {
 export type Obstacle =
   /** `again`: the entry has done enough. `tooLong`: the answer would be. */
   | { readonly obstacle: 'noGroup' | 'compacted' | 'transactional' | 'again' | 'tooLong' }
-  /** `all`: the streams of the Raft group have too much together. */
-  | { readonly obstacle: 'full'; readonly of: keyof GroupLimits | 'all' }
+  /** `all`: the streams of the Raft group have too much together. `deleted`: the stream has too many runs of deleted entries. */
+  | { readonly obstacle: 'full'; readonly of: keyof GroupLimits | 'all' | 'deleted' }
   /** The machine does not know the times of the records from this offset on. */
   | { readonly obstacle: 'untimed'; readonly from: number };
 
 export type EntryAnswer<Kind extends EntryKind = EntryKind> = { readonly value: EntryAnswers[Kind] } | Obstacle;
 
 /** These never get the obstacle `again`, so a node can send further commands behind them. */
-export const isPrompt = (kind: EntryKind): boolean =>
-  kind === 'state' || kind === 'trim' || kind === 'clear' || kind === 'acknowledge';
+export const isPrompt = (operation: EntryOperation): boolean =>
+  operation.kind === 'acknowledgeAndDelete' ? operation.references === 'keep' : promptKinds.has(operation.kind);
+const promptKinds = new Set<EntryKind>(['state', 'trim', 'clear', 'acknowledge', 'delete']);
 
 /** Entries that one operation can name or get. */
 const entriesPerOperationMax = 16_384;
+/** The same for an operation that searches every consumer group for each entry. */
+export const idsInAllGroupsMax = 128;
 
 const isName: Test = (value) => typeof value === 'string' && value.length <= 255;
 const isId: Test = (value) => isListOf(value, isCount) && value.length === 2;
@@ -182,12 +223,20 @@ const ofConsumer = { group, consumer: isName, limits };
 const ofClaim = { ...ofConsumer, idleMin: isCount, delivers: isFlag };
 const [mayBeCount, mayBeId] = [optional(isCount), optional(isId)];
 const times = optional(shaped({ from: isCount, first: isCount, runs: areIds }));
+const keepsReferences = shaped({ group, ids: areIds, references: (value) => value === 'keep' });
+const changesReferences = shaped({
+  group,
+  ids: (value) => isListOf(value, isId) && value.length <= idsInAllGroupsMax,
+  references: (value) => value === 'delete' || value === 'wait',
+});
 
 const shapes: { readonly [Kind in EntryKind]: Test } = {
-  state: shaped({ bounds: areIds }),
+  state: shaped({ bounds: areIds, scan: optional(shaped({ count: isFew, isBackwards: isFlag, offset: mayBeCount })) }),
   trim: shaped({ keep: mayBeCount, offset: mayBeCount, id: mayBeId, limit: isCount }),
   clear: shaped({}),
   acknowledge: shaped({ group, ids: areIds }),
+  delete: shaped({ stream: isCount, ids: areIds }),
+  acknowledgeAndDelete: (value) => keepsReferences(value) || changesReferences(value),
   create: shaped({ group, start, limits }),
   move: shaped({ group, start }),
   destroy: shaped({ group }),
@@ -210,5 +259,7 @@ const shapes: { readonly [Kind in EntryKind]: Test } = {
 /** Null if the text is no operation of this state-machine version. */
 export function parseEntryOperation(json: string, version: number): EntryOperation | null {
   const operation: EntryOperation | null = parseByKind(json, shapes);
+  const deletes = operation?.kind === 'delete' || operation?.kind === 'acknowledgeAndDelete';
+  if (deletes && !isInForce('deletedEntries', version)) return null;
   return operation?.kind === 'clear' && !isInForce('clearedStreams', version) ? null : operation;
 }

@@ -1,13 +1,14 @@
 // Carries out the operations of Redis's clients on the streams of one Raft group, within its bounds. `command.ts` tells what nodes send and hear. Since
 // machine version 24; the numbers here are its rules. PURE.
 //
-// State owned: the work of the present entry, and the weight of all consumer groups, which follows from the streams.
+// State owned: the work of the present entry, and the weight of all consumer groups and deleted entries, which follows from the streams.
 
 import type { StreamBounds } from '../bounds.ts';
 import type { Ranges } from '../ranges.ts';
 import type { Stream } from '../stream.ts';
 import { hide } from '../trimming.ts';
 import { type EntryAnswer, type EntryOperation, isPrompt } from './command.ts';
+import { trimDeleted } from './deleting.ts';
 import { carryOut, type Run } from './operations.ts';
 
 /** Work is counted in pending entries that are changed or told: about a microsecond each. */
@@ -33,8 +34,9 @@ export class Entries {
     this.#spent = 0;
   }
 
-  /** Counts the groups of a stream that was restored, or with −1 deleted. */
-  count({ redisGroups }: Stream, sign: 1 | -1): void {
+  /** Counts the groups and deleted entries of a stream that was restored, or with −1 deleted. */
+  count({ redisGroups, deleted }: Stream, sign: 1 | -1): void {
+    this.#weight += sign * (deleted?.runCount ?? 0);
     for (const { weight } of redisGroups?.values() ?? []) this.#weight += sign * weight;
   }
 
@@ -42,7 +44,7 @@ export class Entries {
   apply(stream: Stream, ranges: Ranges, operation: EntryOperation, now: number): string {
     const isTired = this.#spent >= workPerEntry;
     const hasRoom = operation.isRetried === true ? this.#spent < workWithRetries : !isTired;
-    if (!hasRoom && !isPrompt(operation.kind)) return textOf({ obstacle: 'again' });
+    if (!hasRoom && !isPrompt(operation)) return textOf({ obstacle: 'again' });
     // DEL also applies to the streams that Redis clients cannot read.
     if (operation.kind === 'clear') return this.#clear(stream, now);
     // Offsets would not count the entries.
@@ -59,10 +61,12 @@ export class Entries {
       isCrowded: this.#weight >= weightMax,
       work: 1,
     };
-    const weigh = () => ('group' in operation && stream.redisGroups?.get(operation.group)?.weight) || 0;
-    const before = weigh();
+    const before = weightChangedBy(operation, stream);
+    // Retention may have removed the entries before a deleted run.
+    trimDeleted(run);
     const text = textOf(carryOut(run, operation));
-    this.#weight += weigh() - before;
+    trimDeleted(run);
+    this.#weight += weightChangedBy(operation, stream) - before;
     this.#spent += run.work + Math.floor(text.length / 64);
     return Buffer.byteLength(text) > answerBytesMax ? textOf({ obstacle: 'tooLong' }) : text;
   }
@@ -70,10 +74,19 @@ export class Entries {
   #clear(stream: Stream, now: number): string {
     this.#spent += 1 + (stream.redisGroups?.size ?? 0);
     this.count(stream, -1);
-    stream.redisGroups = null;
+    stream.redisGroups = stream.deleted = null;
     hide(stream, stream.next, now, this.#bounds);
     return textOf({ value: true });
   }
+}
+
+/** The weight of those parts of the stream that the operation can change. */
+function weightChangedBy(operation: EntryOperation, { redisGroups, deleted }: Stream): number {
+  let weight = deleted?.runCount ?? 0;
+  if (operation.kind === 'acknowledgeAndDelete' && operation.references === 'delete')
+    for (const group of redisGroups?.values() ?? []) weight += group.weight;
+  else if ('group' in operation) weight += redisGroups?.get(operation.group)?.weight ?? 0;
+  return weight;
 }
 
 const textOf = (answer: EntryAnswer): string => JSON.stringify(answer);

@@ -1,5 +1,6 @@
 // What the state of a stream tells about ids. It has the time of each record in the open range, and only the last time of each closed part. PURE, without state.
 
+import { countWhile } from '../../bisection.ts';
 import type { Ranges } from '../ranges.ts';
 import { type OpenPart, rowWords, type Stream } from '../stream.ts';
 import { firstEntryOf } from '../trimming.ts';
@@ -41,7 +42,9 @@ export function* timesFrom({ open }: Stream, ahead: KnownTimes | null, from: num
   let first = from;
   if (ahead !== null && from >= ahead.from) {
     first = Math.max(first, ahead.first);
-    for (const [end, time] of ahead.runs) {
+    const { runs } = ahead;
+    for (let at = countWhile(runs.length, (run) => runs[run]![0] <= first); at < runs.length; at++) {
+      const [end, time] = runs[at]!;
       if (end > first) yield [first, end, time];
       first = Math.max(first, end);
     }

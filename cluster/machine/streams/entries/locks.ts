@@ -8,7 +8,7 @@
 // chunk stores no text, and its `lock` and `run` share an entry. If the node's pipe ends, the outcome is found as for queues
 // (`../../shard/two-phase.ts`), and the group's leader runs the remaining chunks from the text.
 //
-// A lock excludes other transactions, and makes operations that read wait. Plain appends, acknowledgements and trims pass it.
+// A lock excludes other transactions, and makes operations that read wait. Plain appends, acknowledgements, deletions and trims pass it.
 //
 // State owned: the transactions, and the streams that they have locked.
 
@@ -21,7 +21,7 @@ import { isNumbered, parseByKind, shaped, type Test } from '../../shapes.ts';
 import { idFields, type OutcomeCommand, outcomeShapes } from '../../shard/two-phase.ts';
 import type { Stream } from '../stream.ts';
 import { firstEntryOf } from '../trimming.ts';
-import type { EntryOperation } from './command.ts';
+import type { EntryKind, EntryOperation } from './command.ts';
 import { timesFrom } from './ids.ts';
 
 /** The transaction delivers entries of this consumer group, and has the times of the offsets [from, until). */
@@ -75,6 +75,8 @@ export interface LockingTransaction {
   readonly pieces: string[];
 }
 
+const passingKinds = new Set<EntryKind>(['trim', 'acknowledge', 'delete', 'acknowledgeAndDelete']);
+
 const keyOf = ({ node, incarnation, ticket }: TransactionId): string => `${node} ${incarnation} ${ticket}`;
 
 const isUsed = (stream: Stream | undefined): boolean =>
@@ -107,7 +109,7 @@ export class StreamLocks {
    */
   blocks(stream: number, { kind, blockedAt = Number.POSITIVE_INFINITY }: EntryOperation): boolean {
     const holder = this.#holders.get(stream);
-    if (holder === undefined || kind === 'trim' || kind === 'acknowledge') return false;
+    if (holder === undefined || passingKinds.has(kind)) return false;
     return holder.position > 0 || holder.lockedAt <= blockedAt;
   }
 

@@ -13,7 +13,17 @@ import {
   type FoundPlace,
   type GroupLimits,
   type Obstacle,
+  type OffsetRun,
 } from './command.ts';
+import {
+  acknowledgeAndDelete,
+  deleteEntries,
+  describeDeletions,
+  isRemoved,
+  lengthOf,
+  offsetAfter,
+  trimDeleted,
+} from './deleting.ts';
 import { type Consumer, RedisGroup } from './group.ts';
 import { lastIdOf, placeInClosedParts, placeInOpenPart, type TimeRun, timesFrom } from './ids.ts';
 import type { PendingEntry } from './pending.ts';
@@ -46,13 +56,17 @@ export function carryOut(run: Run, operation: EntryOperation<Exclude<EntryKind, 
     const { next, redisGroups } = stream;
     const first = firstEntryOf(stream);
     const places = operation.bounds.map((id) => placeOf(run, id));
-    return { value: { first, next, last: lastIdOf(stream), groups: redisGroups?.size ?? 0, places } };
+    const value = { first, next, last: lastIdOf(stream), groups: redisGroups?.size ?? 0, places };
+    if (stream.deleted === null) return { value };
+    return { value: { ...value, deleted: describeDeletions(run, operation.scan, places) } };
   }
   if (operation.kind === 'trim') return trim(run, operation);
+  if (operation.kind === 'delete') return deleteEntries(run, operation);
   if (operation.kind === 'groups') return describeGroups(run);
   const group = stream.redisGroups?.get(operation.group);
   if (operation.kind === 'create') return group === undefined ? create(run, operation) : { value: false };
   if (operation.kind === 'destroy') return destroy(stream, operation.group);
+  if (operation.kind === 'acknowledgeAndDelete') return acknowledgeAndDelete(run, group, operation);
   if (group === undefined) return operation.kind === 'acknowledge' ? { value: 0 } : { obstacle: 'noGroup' };
   switch (operation.kind) {
     case 'acknowledge':
@@ -119,11 +133,12 @@ function placeOf(run: Run, id: EntryId): FoundPlace {
 
 function trim(run: Run, { keep, offset = 0, id, limit }: EntryOperation<'trim'>): EntryAnswer<'trim'> {
   const { stream, now, bounds } = run;
-  const [first, next] = [firstEntryOf(stream), stream.next];
+  const length = lengthOf(stream);
   const place =
-    id === undefined ? { offset: keep === undefined ? offset : next - keep, isExact: true } : placeOf(run, id);
-  hide(stream, Math.min(place.offset, next, limit === 0 ? next : first + limit), now, bounds);
-  return { value: { removed: firstEntryOf(stream) - first, isExact: place.isExact } };
+    id === undefined ? { offset: keep === undefined ? offset : stream.next, isExact: true } : placeOf(run, id);
+  hide(stream, offsetAfter(stream, Math.min(length - (keep ?? 0), limit || length), place.offset), now, bounds);
+  trimDeleted(run);
+  return { value: { removed: length - lengthOf(stream), isExact: place.isExact } };
 }
 
 function create(run: Run, { group: name, start, limits }: EntryOperation<'create'>): EntryAnswer<'create'> {
@@ -179,7 +194,8 @@ function deliver(
   const [runs, next] = nextRuns(run, group, times ?? group.ahead, wanted);
   const first = runs[0]?.[0] ?? next;
   group.next = first;
-  const isShort = next - first < wanted && next < stream.next;
+  const found = runs.reduce((sum, [from, end]) => sum + end - from, 0);
+  const isShort = found < wanted && next < stream.next;
   if (isShort && (runs.length === 0 || times === undefined)) return { obstacle: 'untimed', from: first };
   if (runs.length > 0 && room <= 0) return full(run, limits, 'pending');
   for (const [from, end, time] of runs) {
@@ -188,31 +204,46 @@ function deliver(
     group.last = [time, end - 1];
     if (isPending) consumer.activeAt = now;
   }
-  run.work += next - first;
+  run.work += found;
   group.next = next;
   const known = times ?? group.ahead;
   const left = known?.runs.filter(([end]) => end > next).slice(0, aheadMax) ?? [];
   group.ahead = left.length === 0 || next < known!.first ? null : { from: next, first: next, runs: left };
-  return { value: { first, next, isAtEnd: next === stream.next } };
+  const value = { first, next, isAtEnd: next === stream.next };
+  return { value: stream.deleted === null ? value : { ...value, spans: spansOf(runs) } };
 }
 
-/** Up to `count` entries after the group's last id whose times are known, and the offset behind them. */
+function spansOf(runs: readonly TimeRun[]): OffsetRun[] {
+  const spans: [number, number][] = [];
+  for (const [first, end] of runs)
+    if (spans.at(-1)?.[1] === first) spans.at(-1)![1] = end;
+    else spans.push([first, end]);
+  return spans;
+}
+
+/** Up to `count` entries after the group's last id whose times are known, and the offset behind them. Deleted entries are skipped. */
 function nextRuns(run: Run, group: RedisGroup, ahead: RedisGroup['ahead'], count: number): [TimeRun[], number] {
   const { stream } = run;
   const [lastTime, lastOffset] = group.last;
   const runs: TimeRun[] = [];
   let next = Math.max(group.next, firstEntryOf(stream));
   let left = count;
-  for (const [from, to, time] of timesFrom(stream, ahead, next)) {
-    if (left === 0 || to > stream.next) break;
-    // A group can begin at an id of the future.
-    const first = time > lastTime ? from : time < lastTime ? to : Math.min(to, Math.max(from, lastOffset + 1));
-    next = Math.min(to, first + left);
-    if (next > first) runs.push([first, next, time]);
-    left -= next - first;
-    run.work++;
+  for (;;) {
+    const deleted = stream.deleted?.runFrom(next);
+    const until = deleted?.[0] ?? Number.POSITIVE_INFINITY;
+    for (const [from, end, time] of timesFrom(stream, ahead, next)) {
+      if (left === 0 || end > stream.next || from >= until) break;
+      const to = Math.min(end, until);
+      // A group can begin at an id of the future.
+      const first = time > lastTime ? from : time < lastTime ? to : Math.min(to, Math.max(from, lastOffset + 1));
+      next = Math.min(to, first + left);
+      if (next > first) runs.push([first, next, time]);
+      left -= next - first;
+      run.work++;
+    }
+    if (next < until) return [runs, next];
+    next = deleted![1];
   }
-  return [runs, next];
 }
 
 function search(
@@ -239,8 +270,12 @@ function repeat(
   const first = firstEntryOf(run.stream);
   const entries = search(run, group, from, count, consumer);
   for (const entry of entries)
-    if (entry.id[1] >= first) group.give({ ...entry, deliveredAt: run.now, deliveries: entry.deliveries + 1 });
-  return { value: { ids: entries.map(({ id }) => id), first } };
+    if (!isRemoved(run.stream, entry.id[1]))
+      group.give({ ...entry, deliveredAt: run.now, deliveries: entry.deliveries + 1 });
+  const ids = entries.map(({ id }) => id);
+  const { deleted } = run.stream;
+  if (deleted === null) return { value: { ids, first } };
+  return { value: { ids, first, deleted: ids.map(([, offset]) => offset).filter((offset) => deleted.has(offset)) } };
 }
 
 function claim(
@@ -258,7 +293,7 @@ function claim(
   const deliveredAt = time < 0 || time > now ? now : time;
   run.work += ids.length;
   const claimed = ids.filter((id) => {
-    if (id[1] < firstEntryOf(stream)) return void group.settle(id);
+    if (isRemoved(stream, id[1])) return void group.settle(id);
     const entry = group.pending.get(id);
     if (entry === undefined ? !forced.has(String(id)) : now - entry.deliveredAt < idleMin) return false;
     const counted = deliveries ?? (entry?.deliveries ?? 1) + (delivers ? 1 : 0);
@@ -282,7 +317,7 @@ function claimFrom(
   let at = 0;
   for (; at < Math.min(entries.length, looksPerClaim * count) && ids.length + trimmed.length < count; at++) {
     const { id, deliveredAt, deliveries } = entries[at]!;
-    if (id[1] < firstEntryOf(stream)) {
+    if (isRemoved(stream, id[1])) {
       group.settle(id);
       trimmed.push(id);
     } else if (now - deliveredAt >= idleMin) {
@@ -296,9 +331,13 @@ function claimFrom(
 
 // -- descriptions -----------------------------------------------------------------------------------------------------------------
 
-function describeGroups({ stream }: Run): EntryAnswer<'groups'> {
+function describeGroups(run: Run): EntryAnswer<'groups'> {
+  const { stream } = run;
   const value = Array.from(stream.redisGroups ?? [], ([name, { consumers, pending, last, next }]) => {
-    const lag = compareIds(last, lastIdOf(stream)) >= 0 ? 0 : stream.next - Math.max(next, firstEntryOf(stream));
+    const from = Math.max(next, firstEntryOf(stream));
+    const lag =
+      compareIds(last, lastIdOf(stream)) >= 0 ? 0 : stream.next - from - (stream.deleted?.countFrom(from) ?? 0);
+    run.work += Math.floor((stream.deleted?.runCount ?? 0) / looksPerWork ** 2);
     return [name, consumers.size, pending.size, last, next, lag] as const;
   });
   return { value };

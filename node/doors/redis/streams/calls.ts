@@ -14,7 +14,8 @@ import type {
 import { errorText, Refusal } from '../errors.ts';
 import type { Call, Client, Company } from '../service.ts';
 import type { ReplyWriter } from '../writer.ts';
-import { encodeEntries } from './fields.ts';
+import { encodeEntries, encodeRemoved } from './fields.ts';
+import { idText } from './ids.ts';
 
 export type Write = (writer: ReplyWriter) => void;
 
@@ -105,6 +106,16 @@ export function spansOf(ids: readonly EntryId[]): Span[] {
   return spans;
 }
 
+/** The ids that have a record in the stream. Their entries may be trimmed or deleted. */
+export async function existingIds(stream: EntryStream, ids: readonly EntryId[]): Promise<EntryId[]> {
+  const end = (await stream.end()) ?? 0;
+  const next = ids.every(([, offset]) => offset < end) ? end : ((await stream.locate([]))?.next ?? 0);
+  const found = new Set<string>();
+  for await (const { entries } of stream.read(spansOf(ids.filter(([, offset]) => offset < next))))
+    for (const { time, offset } of entries) found.add(idText([time, offset]));
+  return ids.filter((id) => found.has(idText(id)));
+}
+
 /** Entries whose first ones are read, so that their number is known: trimming removes only the oldest. */
 export interface Gathered {
   readonly count: number;
@@ -112,13 +123,25 @@ export interface Gathered {
   write(): Promise<void>;
 }
 
+/** `removed`: ascending ids of pending entries that were trimmed or deleted. They are written without fields, in their order among the others. */
 export async function gather(
   client: Client,
   stream: EntryStream,
   spans: readonly Span[],
-  isBackwards = false,
+  { isBackwards = false, removed = [] as readonly EntryId[] } = {},
 ): Promise<Gathered> {
   const pieces: AsyncIterator<EntryPiece, undefined> = stream.read(spans, isBackwards);
+  const unwritten = removed.toReversed();
+  const encodeRemovedBefore = (offset: number) => {
+    const encoded: Buffer[] = [];
+    while (unwritten.length > 0 && unwritten.at(-1)![1] < offset)
+      encoded.push(encodeRemoved(unwritten.pop()!, client.writer.version));
+    return encoded;
+  };
+  const encode = ({ entries }: EntryPiece) =>
+    unwritten.length === 0
+      ? encodeEntries(entries)
+      : entries.flatMap((entry) => [...encodeRemovedBefore(entry.offset), ...encodeEntries([entry])]);
   const first: Buffer[] = [];
   let [count, left, bytes] = [0, 0, 0];
   while (bytes < client.service.options.backlogBytesMax) {
@@ -126,7 +149,7 @@ export async function gather(
     left = piece?.left ?? 0;
     if (piece === undefined) break;
     count += piece.entries.length;
-    for (const encoded of encodeEntries(piece.entries)) {
+    for (const encoded of encode(piece)) {
       first.push(encoded);
       bytes += encoded.length;
     }
@@ -137,7 +160,7 @@ export async function gather(
     const { value: piece } = await pieces.next();
     left -= piece?.entries.length ?? 0;
     if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');
-    client.writeEntries(encodeEntries(piece.entries));
+    client.writeEntries(encode(piece));
   };
   const write = async () => {
     client.beginWriting();
@@ -148,6 +171,7 @@ export async function gather(
       if (client.hasLeft) return;
       await writePiece();
     }
+    if (unwritten.length > 0) client.writeEntries(encodeRemovedBefore(Number.POSITIVE_INFINITY));
   };
-  return { count: count + left, write };
+  return { count: count + left + removed.length, write };
 }

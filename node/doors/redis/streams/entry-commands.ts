@@ -1,6 +1,15 @@
 // The commands that add to streams, trim and describe them, and read their ranges. No state.
 
-import type { EntryRequest, EntryStream, PlannedRequest, Span, Steps } from '../../../broker/entries/api.ts';
+import type { EntryAnswers } from '../../../../cluster/index.ts';
+import type {
+  EntryRequest,
+  EntryStream,
+  PlannedRequest,
+  Span,
+  Steps,
+  StreamState,
+} from '../../../broker/entries/api.ts';
+import { selectionRequest } from '../../../broker/entries/selection.ts';
 import { Refusal, syntaxError, Unsupported, wrongArity } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, type Words } from '../words.ts';
@@ -117,11 +126,14 @@ function trim(words: Words, client: Client): Call {
 
 const plainState = { kind: 'state', bounds: [] } as const;
 
+const lengthOf = ({ first, next, deleted }: EntryAnswers['state'] | StreamState): number =>
+  next - first - (deleted?.count ?? 0);
+
 function length([word]: Words, client: Client): Call {
   const key = keyOf(word, client);
   return promptCall(client, 'XLEN', usesOf(key, 'see', plainState), async (steps) => {
     const state = await client.login.entries.ask(key, 'see', plainState, steps);
-    return withValue(state === null ? 0 : state.next - state.first);
+    return withValue(state === null ? 0 : lengthOf(state));
   });
 }
 
@@ -138,15 +150,13 @@ const range = (isBackwards: boolean): Command => ({
       if (optionOf(options[at]) !== 'COUNT' || at + 1 === options.length) throw syntaxError();
       count = Math.max(0, integerOf(options[at + 1]));
     }
-    const bounds = [start, idAfter(stop)];
-    const call = loneCall(client, usesOf(key, 'read', { kind: 'state', bounds }), async (steps) => {
+    const selection = { bounds: [start, idAfter(stop)], count, isBackwards };
+    const call = loneCall(client, usesOf(key, 'read', selectionRequest(selection)), async (steps) => {
       const stream = await client.login.entries.open(key, 'read', false, steps);
-      const [first, next] = (await stream?.locate(bounds))?.offsets ?? [];
-      if (first === undefined) return withValue([]);
+      const found = await stream?.select(selection);
+      if (!found) return withValue([]);
       if (count === 0) return (writer) => writer.array(null);
-      const wanted = Math.max(0, Math.min(count, next! - first));
-      const span: Span = isBackwards ? [next! - wanted, next!] : [first, first + wanted];
-      const entries = await gather(client, stream!, [span], isBackwards);
+      const entries = await gather(client, stream!, found.spans, { isBackwards });
       client.writer.array(entries.count);
       await entries.write();
       return written;
@@ -168,13 +178,14 @@ const describeStream: Description = async (stream, [, option], client) => {
   for (let attempt = 1; ; attempt++) {
     const state = await stream.locate([]);
     if (state === null) return null;
-    const { first, next, last, groups } = state;
+    const { first, next, last, groups, deleted } = state;
+    const end = deleted?.end ?? next;
     const ends: Span[] =
       first === next
         ? []
         : [
             [first, first + 1],
-            [next - 1, next],
+            [end - 1, end],
           ];
     const entries = [];
     for await (const piece of stream.read(ends)) entries.push(...piece.entries);
@@ -182,11 +193,11 @@ const describeStream: Description = async (stream, [, option], client) => {
     if (entries.length < ends.length && attempt < attemptsMax) continue;
     const [oldest, newest = oldest] = entries;
     const figures = {
-      length: next - first,
+      length: lengthOf(state),
       'radix-tree-keys': 0,
       'radix-tree-nodes': 0,
       'last-generated-id': idText(last),
-      'max-deleted-entry-id': idText(firstId),
+      'max-deleted-entry-id': idText(deleted?.highest ?? firstId),
       'entries-added': next,
       'recorded-first-entry-id': idText(oldest === undefined ? firstId : [oldest.time, oldest.offset]),
       groups,
@@ -257,9 +268,5 @@ export const entryCommands: Readonly<Record<string, Command>> = {
   XRANGE: range(false),
   XREVRANGE: range(true),
   XINFO: { arity: -2, subcommands: descriptions, call: describe },
-  XDEL: refused(
-    -3,
-    'Warren removes no single entries of a stream: trim it with XTRIM, or with MAXLEN or MINID of XADD',
-  ),
   XSETID: refused(-3, 'Warren gives the ids of entries itself, so it has no XSETID'),
 };

@@ -3,6 +3,7 @@
 // State owned: the properties that were last written, and last read; and the encodings of entries that are still in memory.
 
 import { isUtf8 } from 'node:buffer';
+import type { EntryId } from '../../../../cluster/index.ts';
 import type { Entry, NewEntry } from '../../../broker/entries/api.ts';
 import { encodeProperties } from '../../../message/fields.ts';
 import { bodyBytesOf, bodyOf, detach, readStored, referencedBytesMin } from '../../../message/stored.ts';
@@ -41,6 +42,12 @@ export function encodeEntries(entries: readonly Entry[]): readonly Buffer[] {
   const encoded = encodings.get(entries) ?? encode(entries);
   encodings.set(entries, encoded);
   return encoded;
+}
+
+/** A pending entry that has no fields any more, in this version of RESP. */
+export function encodeRemoved(id: EntryId, version: number): Buffer {
+  const text = idText(id);
+  return Buffer.from(`*2\r\n$${text.length}\r\n${text}\r\n${version === 3 ? '_' : '*-1'}\r\n`);
 }
 
 /** Large bodies stay where they are; the rest is a copy that keeps nothing else in memory. */

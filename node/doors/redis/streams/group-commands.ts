@@ -1,12 +1,12 @@
 // The commands of the consumer groups of streams, except XREADGROUP. No state.
 
-import type { EntryAnswers, EntryId, EntryKind } from '../../../../cluster/index.ts';
+import { type EntryAnswers, type EntryId, type EntryKind, inChunks } from '../../../../cluster/index.ts';
 import type { EntryRequest, EntryStream, PlannedRequest } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from '../words.ts';
-import { gather, loneCall, promptCall, spansOf, type Uses, type Write, written } from './calls.ts';
+import { existingIds, gather, loneCall, promptCall, spansOf, type Uses, type Write, written } from './calls.ts';
 import { boundOf, idAfter, idOf, idText, readId, startOf, stopOf } from './ids.ts';
 
 export const noGroupFor = (key: string, group: string): Refusal =>
@@ -126,10 +126,10 @@ function change(words: Words, client: Client): Call {
 
 function acknowledge([word, name, ...words]: Words, client: Client): Call {
   const [key, group, ids] = [keyOf(word, client), nameOf(name, 'group'), words.map((id) => idOf(id))];
-  const idsAtOnce = client.service.options.pendingReplyMax;
-  const requests: EntryRequest<'acknowledge'>[] = [];
-  for (let at = 0; at < ids.length; at += idsAtOnce)
-    requests.push({ kind: 'acknowledge', group, ids: ids.slice(at, at + idsAtOnce) });
+  const requests = Array.from(
+    inChunks(ids, client.service.options.pendingReplyMax),
+    (some) => ({ kind: 'acknowledge', group, ids: some }) as const,
+  );
   const plan = () => requests.map((request): PlannedRequest => ({ key, use: 'read', request }));
   return promptCall(client, 'XACK', { keys: [key], uses: ['read'], plan }, async (steps) => {
     const asked = requests.map((request) => client.login.entries.ask(key, 'read', request, steps));
@@ -203,20 +203,12 @@ function claim([word, name, owner, idle, ...words]: Words, client: Client): Call
   const request = { kind: 'claim', group, consumer, idleMin, delivers, ids, forced: [], ...when, ...others } as const;
   const forcing = async (stream: EntryStream | null) => ({
     ...request,
-    forced: stream === null ? [] : await existing(stream, ids),
+    forced: stream === null ? [] : await existingIds(stream, ids),
   });
   return groupCall<'claim'>(client, [key, group], forces ? forcing : request, async (claimed, stream) => {
     await (await gatherClaimed(client, stream, claimed, delivers))();
     return written;
   });
-}
-
-async function existing(stream: EntryStream, ids: readonly EntryId[]): Promise<EntryId[]> {
-  const next = (await stream.locate([]))?.next ?? 0;
-  const found = new Set<string>();
-  for await (const { entries } of stream.read(spansOf(ids.filter(([, offset]) => offset < next))))
-    for (const { time, offset } of entries) found.add(idText([time, offset]));
-  return ids.filter((id) => found.has(idText(id)));
 }
 
 function claimFrom([word, name, owner, idle, start, ...options]: Words, client: Client): Call {

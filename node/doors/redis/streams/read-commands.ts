@@ -1,14 +1,23 @@
 // XREAD and XREADGROUP, which read several streams and can wait. No state.
 
 import type { EntryId } from '../../../../cluster/index.ts';
-import type { Awaited, EntryStream, Plan, PlannedRequest, Span, Steps } from '../../../broker/entries/api.ts';
+import type {
+  Awaited,
+  EntryStream,
+  Plan,
+  PlannedRequest,
+  Selection,
+  Span,
+  Steps,
+} from '../../../broker/entries/api.ts';
+import { selectionRequest } from '../../../broker/entries/selection.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
 import { gather, loneCall, spansOf, type Write, whenWritable, written } from './calls.ts';
 import { noKeyOrGroup } from './group-commands.ts';
-import { firstId, idAfter, idOf, idText } from './ids.ts';
+import { firstId, idAfter, idOf } from './ids.ts';
 
 interface Terms {
   readonly client: Client;
@@ -32,8 +41,8 @@ interface Source {
 interface Found {
   readonly source: Source;
   readonly spans: readonly Span[];
-  /** Pending entries that were trimmed. */
-  readonly trimmed: readonly EntryId[];
+  /** Pending entries that were trimmed or deleted. */
+  readonly removed: readonly EntryId[];
 }
 
 /** Each repeat of a stream would search and read it again. */
@@ -61,7 +70,9 @@ const reading = (isOfGroup: boolean): Command => ({
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
     const plan: Plan = (earlier) =>
-      isOfGroup ? planForGroup({ client, ...terms }, sources, earlier) : sources.map(plannedSearch);
+      isOfGroup
+        ? planForGroup({ client, ...terms }, sources, earlier)
+        : sources.map((source) => plannedSearch(source, terms.count));
     const call = loneCall(client, { keys, uses: ['read'], plan }, run);
     const takesEntries = isOfGroup && sources.some(({ after }) => after === null);
     return { ...call, waitMilliseconds, reads: keys, onlyReads: !isOfGroup, takesEntries };
@@ -144,12 +155,16 @@ async function open({ login }: Client, source: Source, steps: Steps | null): Pro
   if (stream?.uid !== source.stream?.uid) Object.assign(source, { stream, isPlaced: false });
 }
 
-const boundsOf = ({ after }: Source): EntryId[] => (after === null ? [] : [idAfter(after)]);
+const selectionOf = ({ after }: Source, count: number): Selection => ({
+  bounds: after === null ? [] : [idAfter(after)],
+  count,
+  isBackwards: false,
+});
 
-const plannedSearch = (source: Source): PlannedRequest => ({
+const plannedSearch = (source: Source, count: number): PlannedRequest => ({
   key: source.key,
   use: 'read',
-  request: { kind: 'state', bounds: boundsOf(source) },
+  request: selectionRequest(selectionOf(source, count)),
 });
 
 /** The request that gives the consumer its entries of one stream, out of `streams`. */
@@ -184,19 +199,22 @@ async function planForGroup(terms: Terms, sources: readonly Source[], earlier: r
 async function findAfter({ count }: Terms, sources: readonly Source[]): Promise<Found[]> {
   const find = async (source: Source): Promise<Found[]> => {
     const { stream } = source;
-    let end = source.isPlaced ? await stream!.end() : null;
+    const end = source.isPlaced ? await stream!.end() : null;
+    let spans: readonly Span[] =
+      end !== null && end > source.next ? [[source.next, Math.min(end, source.next + count)]] : [];
     if (end === null) {
-      const state = (await stream?.locate(boundsOf(source))) ?? null;
-      source.after ??= state?.last ?? firstId;
-      if (state === null) return [];
+      const found = await stream?.select(selectionOf(source, count));
+      source.after ??= found?.state.last ?? firstId;
+      if (!found) return [];
+      const { state } = found;
       // Further entries can have ids before one of the future.
       source.isPlaced = (source.after[0] - state.last[0] || source.after[1] - state.last[1]) <= 0;
-      [source.next, end] = [state.offsets[0] ?? state.next, state.next];
+      [source.next, spans] = [state.next, found.spans];
     }
-    const span: Span = [source.next, Math.min(end, source.next + count)];
+    if (spans.length === 0) return [];
     // If all of these are trimmed before they are read, the next ones must be found.
-    if (span[1] > span[0]) source.isPlaced = false;
-    return span[1] > span[0] ? [{ source, spans: [span], trimmed: [] }] : [];
+    source.isPlaced = false;
+    return [{ source, spans, removed: [] }];
   };
   return (await Promise.all(sources.map(find))).flat();
 }
@@ -214,13 +232,16 @@ async function findForGroup(terms: Terms, sources: readonly Source[], isFirst: b
   const find = async (source: Source): Promise<Found[]> => {
     const request = requestFor(terms, source, sources.length);
     if (request.kind === 'repeat') {
-      const { ids, first } = known(source, await source.stream?.ask(request));
-      const trimmed = ids.filter(([, offset]) => offset < first);
-      return [{ source, spans: spansOf(ids.slice(trimmed.length)), trimmed }];
+      const { ids, first, deleted } = known(source, await source.stream?.ask(request));
+      const offsets = new Set(deleted);
+      const { removed = [], kept = [] } = Object.groupBy(ids, ([, offset]) =>
+        offset < first || offsets.has(offset) ? 'removed' : 'kept',
+      );
+      return [{ source, spans: spansOf(kept), removed }];
     }
-    const { first, next } = known(source, await source.stream?.ask(request));
+    const { first, next, spans = [[first, next]] } = known(source, await source.stream?.ask(request));
     source.next = next;
-    return next > first ? [{ source, spans: [[first, next]], trimmed: [] }] : [];
+    return next > first ? [{ source, spans, removed: [] }] : [];
   };
   // Entries that the consumer has got must reach it, whatever has become of another stream.
   const outcomes = await Promise.allSettled(sources.map(find));
@@ -233,20 +254,15 @@ async function findForGroup(terms: Terms, sources: readonly Source[], isFirst: b
 /** False: nothing was written, because the new entries of all streams were trimmed meanwhile. */
 async function write(client: Client, found: readonly Found[], isOfGroup: boolean): Promise<boolean> {
   const { writer } = client;
-  for (const [at, { source, spans, trimmed }] of found.entries()) {
+  for (const [at, { source, spans, removed }] of found.entries()) {
     if (client.isWriting) await whenWritable(client);
-    const entries = await gather(client, source.stream!, spans);
+    const entries = await gather(client, source.stream!, spans, { removed });
     const isHistory = isOfGroup && source.after !== null;
     if (!client.isWriting && entries.count === 0 && !isHistory) continue;
     if (!client.isWriting) client.beginWriting().pairs(found.length - at);
     if (writer.version === 2) writer.array(2);
     writer.value(keyOfQueue(source.key));
-    writer.array(trimmed.length + entries.count);
-    for (const id of trimmed) {
-      writer.array(2);
-      writer.value(idText(id));
-      writer.array(null);
-    }
+    writer.array(entries.count);
     await entries.write();
   }
   return client.isWriting;
