@@ -311,6 +311,8 @@ export const since = {
   deletedEntries: 36,
   /** `TimeoutOperation` of `CommandKind.list`. */
   keyTimeouts: 36,
+  /** The operation `lockNames` of `CommandKind.list`, and `unlock` with any token. */
+  flushes: 36,
   /** `RestoreCommand`, and the steps of a restore that bring a `PublisherState`. */
   exactRestores: 36,
 } as const;

@@ -115,6 +115,7 @@ twinTest('inline commands, broken frames and patterns get the replies of redis-s
     ...String.raw`"a b\x41\n\"\q"|'it\'s\n'|a"b c"|""|"open|"a"b|'a`.split('|').map((word) => `ECHO ${word}\r\n`),
     ...['*x\r\n', '*1\r\n:1\r\n', '*1\r\n$-1\r\n', '*1\r\n$x\r\n', '*99999999999\r\n'].map((text) => `PING\r\n${text}`),
     'HELLO 4\nHELLO x\nHELLO 3 x\nSELECT x\nSELECT -1\nSELECT 0\nCLIENT GETNAME\nCLIENT SETNAME "a b"\nCLIENT SETNAME a\nCLIENT GETNAME\nRESET\nCLIENT GETNAME\n',
+    'RPUSH a 1\nXGROUP CREATE s g 0 MKSTREAM\nSET k t NX\nFLUSHDB x\nFLUSHDB SYNC x\nFLUSHDB ""\nEXISTS a s k\nFLUSHDB async\nEXISTS a s k\nFLUSHDB\n',
     `DBSIZE\nLPUSH hello 1\nDBSIZE\nSCAN 0\nSCAN x\nSCAN 0 COUNT 0\nSCAN 0 TYPE set\n${patterns.replace(/(\S+) ?/g, 'KEYS $1\n')}`,
   ];
   for (const text of texts)

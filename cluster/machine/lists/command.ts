@@ -60,6 +60,9 @@ export const ExpireFlag = { absolute: 1, ifUntimed: 2, ifTimed: 4, ifLater: 8, i
 /**
  * Since machine version 24. `type` answers the length of a list, or `lockLength`. `lock` takes a time, 0 for none, and the most locks of its virtual host.
  * `prolong` takes a time, and bits of `ProlongFlag`. A token has one character for each byte.
+ *
+ * Since state-machine version 36, `unlock` with the number 1 accepts any token, and `lockNames` answers a token with the names of some locks of the virtual
+ * host: those that follow its key in sorted order, in UTF-8 and separated by line feeds.
  */
 export type LockOperation = readonly [
   kind: (typeof lockKinds)[number],
@@ -69,7 +72,7 @@ export type LockOperation = readonly [
   token: string,
 ];
 
-const lockKinds = ['type', 'lock', 'token', 'unlock', 'prolong'] as const;
+const lockKinds = ['type', 'lock', 'token', 'unlock', 'prolong', 'lockNames'] as const;
 export const isLockKind = (kind: string): kind is LockOperation[0] => (lockKinds as readonly string[]).includes(kind);
 export const isOfLock = (operation: ListOperation): operation is LockOperation => isLockKind(operation[0]);
 
@@ -201,10 +204,15 @@ const shapes = new Map<unknown, readonly [keys: number, tests: readonly ((value:
   ),
 ]);
 
+function isInVersion(kind: string, { hasLocks, hasKeyTimeouts, flushesLocks }: StoreBounds): boolean {
+  if (kind === 'lockNames') return flushesLocks === true;
+  return isLockKind(kind) ? hasLocks === true : hasKeyTimeouts === true || !isTimeoutKind(kind);
+}
+
 const isName = (value: unknown): boolean => typeof value === 'string' && value.length <= 255;
 
 /** Null if the text is no `list` command that this machine knows. */
-export function parseListCommand(json: string, { hasLocks, hasKeyTimeouts }: StoreBounds): ListCommand | null {
+export function parseListCommand(json: string, bounds: StoreBounds): ListCommand | null {
   const value = parseObject(json);
   if (value === null) return null;
   const { client, vhost, keys, transactions, elementsMax, waits, watches, hashes } = value;
@@ -213,8 +221,7 @@ export function parseListCommand(json: string, { hasLocks, hasKeyTimeouts }: Sto
   const isKey = (key: unknown) => isCount(key) && key < keys.length;
   const isOperation = (item: unknown): boolean => {
     if (!Array.isArray(item) || !isListOf(item[1], isKey)) return false;
-    const isKnown = isLockKind(item[0]) ? hasLocks : hasKeyTimeouts || !isTimeoutKind(item[0]);
-    const shape = isKnown ? shapes.get(item[0]) : undefined;
+    const shape = isInVersion(item[0], bounds) ? shapes.get(item[0]) : undefined;
     if (shape === undefined || item.length !== 2 + shape[1].length) return false;
     return (shape[0] < 0 || shape[0] === item[1].length) && shape[1].every((test, at) => test(item[2 + at]));
   };

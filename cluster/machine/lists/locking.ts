@@ -5,12 +5,16 @@ import type { ListHost, Run } from './host.ts';
 import type { Key } from './keys.ts';
 import type { Lock } from './locks.ts';
 
+/** Characters in one answer to `lockNames`, and the work of sorting one name. Rules of state-machine version 36. */
+const [namesLengthMax, nameWork] = [32 * 1024, 64];
+
 export const isLocked = (store: ListHost, key: Key): boolean => store.lists.locks.find(key, store.now) !== undefined;
 
 export function carryOutOnLock(run: Run, [kind, [place], milliseconds, number, token]: LockOperation): void {
   const { store, client, keys, queues } = run;
   const { answers } = client;
   const key = keys[place!]!;
+  if (kind === 'lockNames') return tellNames(run, key);
   const lock = store.lists.locks.find(key, store.now);
   const queue = queues[place!];
   const length = queue === undefined ? 0 : queue.ready + queue.reserved;
@@ -21,8 +25,12 @@ export function carryOutOnLock(run: Run, [kind, [place], milliseconds, number, t
     replaceLock(store, key, { ...key, token, until: milliseconds && store.now + milliseconds });
     return answers.note(ListNote.number, 1);
   }
+  if (kind === 'unlock' && number === 1 && store.bounds.flushesLocks) {
+    if (lock !== undefined) replaceLock(store, key, null);
+    return answers.note(ListNote.number, 1);
+  }
   if (lock === undefined && length > 0) return answers.note(ListNote.isList);
-  if (kind === 'token') return tellToken(run, lock);
+  if (kind === 'token') return lock === undefined ? answers.note(ListNote.empty) : tellToken(run, lock.token);
   const isOwn = lock?.token === token && (kind === 'unlock' || lock.until > 0 || (number & ProlongFlag.ifTimed) === 0);
   answers.note(ListNote.number, isOwn ? 1 : 0);
   if (!isOwn) return;
@@ -41,10 +49,19 @@ export function replaceLock(store: ListHost, key: Key, lock: Lock | null): void 
   store.fold(lock?.until ?? 1);
 }
 
-function tellToken({ store, client: { answers } }: Run, lock: Lock | undefined): void {
-  if (lock === undefined) return answers.note(ListNote.empty);
-  const { length } = lock.token;
-  const bytes = Buffer.from(`${lock.token}\0\0\0`, 'latin1');
+function tellNames(run: Run, after: Key): void {
+  const { store } = run;
+  const locks = store.lists.locks.of(after.vhost);
+  const later = locks.filter((lock) => lock.name > after.name && isLocked(store, lock)).map(({ name }) => name);
+  let length = 0;
+  const page = later.sort().filter((name) => (length += name.length + 1) <= namesLengthMax);
+  store.lists.spend(nameWork * locks.length);
+  tellToken(run, Buffer.from(page.join('\n')).toString('latin1'));
+}
+
+function tellToken({ store, client: { answers } }: Run, token: string): void {
+  const { length } = token;
+  const bytes = Buffer.from(`${token}\0\0\0`, 'latin1');
   answers.note(ListNote.token, length);
   for (let at = 0; at < length; at += 4) answers.note(ListNote.number, bytes.readUInt32LE(at));
   store.lists.spend(4 * length);

@@ -29,6 +29,11 @@ export class Locks {
     return lock !== undefined && now <= endOf(lock) ? lock : undefined;
   }
 
+  /** Includes the locks whose time is over. */
+  of(vhost: string): readonly Lock[] {
+    return [...(this.#tables.get(vhost)?.locks.values() ?? [])];
+  }
+
   /** True if fewer than `countMax` locks are held in the virtual host. */
   hasRoom(vhost: string, countMax: number, now: number): boolean {
     const table = this.#tables.get(vhost);

@@ -58,6 +58,7 @@ export function obstacleTo(
 function prepare({ store, keys, queues }: Run, operation: ListOperation, key: number): Obstacle | null {
   const [kind] = operation;
   const queue = queues[key];
+  if (kind === 'lockNames') return store.lists.workLeft <= 0 ? again : null;
   const isOfAnyKey = kind === 'delete' || kind === 'watch' || isOfLock(operation) || isOfTimeout(operation);
   if (!isOfAnyKey && isLocked(store, keys[key]!)) return [ListNote.isLock, key];
   if (queue === undefined) return null;

@@ -84,6 +84,8 @@ export interface StoreBounds {
   readonly dropsExpiredElements?: boolean;
   /** Lists and locks can get timeouts (`lists/timeouts.ts`). Absent: these operations are refused. */
   readonly hasKeyTimeouts?: boolean;
+  /** Locks can be listed, and released without their tokens, for FLUSHDB. */
+  readonly flushesLocks?: boolean;
   /** Shovels can pass on messages (`shard/forwards.ts`). Absent: `CommandKind.forward` is refused, and its flags have no effect. */
   readonly hasForwards?: boolean;
   /** `CommandKind.fanOut` works, and a queue without room for deduplication ids takes forwarded messages. Absent: both are refused. */
@@ -191,6 +193,7 @@ export const openStoreBounds: StoreBounds = {
   readsKeepFrontOpen: true,
   dropsExpiredElements: true,
   hasKeyTimeouts: true,
+  flushesLocks: true,
   hasPushLeases: true,
   keepsUndeliverable: true,
   hasTwoPhaseCommits: true,

@@ -45,7 +45,7 @@ function removalError(session: SessionContext, key: string): BrokerError | null 
   if (!namesStream(session, key) || isRedisStream(session, metadata.queue(session.vhost, key)!)) return null;
   return new BrokerError(
     'precondition-failed',
-    `no entry of stream '${key}' was deleted: the stream belongs to another protocol, whose clients would still read the entry. Acknowledge with XACK, and remove old entries with XTRIM`,
+    `no entry of stream '${key}' was deleted: it is a partition of a topic or lacks the argument ${redisStreamArgument}, so clients of other protocols may read it, and would still get the entry. Acknowledge with XACK, and remove old entries with XTRIM`,
   );
 }
 

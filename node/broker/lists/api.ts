@@ -40,7 +40,9 @@ export type ListRequest = { readonly keys: readonly string[] } & (
       readonly lengthMax: number;
     }
   /** Answers the earlier length. */
-  | { readonly kind: 'length' | 'delete' | 'watch' }
+  | { readonly kind: 'length' | 'watch' }
+  /** The same. `ifOwn`: it fails unless `BrokerLists.ownNames` has the key, or the key is missing. */
+  | { readonly kind: 'delete'; readonly ifOwn?: true }
   /** Answers a `KeyType`. This and `delete` also take a stream, in a divisible transaction. */
   | { readonly kind: 'type' }
   /** For a list or a lock. Both answer 1 if they have changed its timeout, and null for a missing key. `isAbsolute`: the time counts from 1970. */
@@ -57,8 +59,10 @@ export type ListRequest = { readonly keys: readonly string[] } & (
   | { readonly kind: 'lock'; readonly token: Buffer; readonly milliseconds: number }
   /** Answers with the token of a lock, or null. */
   | { readonly kind: 'token' }
-  /** Both answer 1 if the lock has this token, else 0. The flags are those of `ProlongFlag`. */
-  | { readonly kind: 'unlock'; readonly token: Buffer }
+  /** Answers with a text of lock names, one on each line: some of those that follow the key in sorted order. It is empty at the end. */
+  | { readonly kind: 'lockNames' }
+  /** Both answer 1 if the lock has this token, else 0; null stands for any token. The flags are those of `ProlongFlag`. */
+  | { readonly kind: 'unlock'; readonly token: Buffer | null }
   | {
       readonly kind: 'prolong';
       readonly token: Buffer;
@@ -102,6 +106,8 @@ export interface BrokerLists {
   isOfStream(request: ListRequest): boolean;
   /** Up to `count` queues that the user may see and that are Redis streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
   names(cursor: number, count: number, reply: Reply<NamesPage>): void;
+  /** The lists and streams that Redis clients have created and that no other protocol relies on, whatever the user may see. */
+  ownNames(reply: Reply<readonly string[]>): void;
   resume(): void;
   /** Call this at the end of each reply with popped elements, before further answers come. A client cannot use a part, so they return together. */
   endReply(): void;

@@ -106,7 +106,9 @@ function operationOf(request: ListRequest, keys: readonly number[], locksMax: nu
     case 'lock':
       return ['lock', keys, request.milliseconds, locksMax!, request.token.toString('latin1')];
     case 'unlock':
-      return ['unlock', keys, 0, 0, request.token.toString('latin1')];
+      return ['unlock', keys, 0, Number(request.token === null), request.token?.toString('latin1') ?? ''];
+    case 'lockNames':
+      return ['lockNames', keys, 0, 0, ''];
     case 'prolong': {
       const { milliseconds, adds, ifTimed, neverEnds, token } = request;
       const flags =

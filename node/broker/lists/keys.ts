@@ -78,16 +78,44 @@ function subscriptionError({ broker, vhost }: SessionContext, name: string): Bro
   return new BrokerError('precondition-failed', `'${name}' was not deleted: it is ${kind}. ${advice}`);
 }
 
+/** False once another protocol has declared or bound the queue or stream, and for all that other protocols have created. */
+function isOwn(session: SessionContext, queue: QueueRecord): boolean {
+  const { metadata } = session.broker.cluster;
+  if (!isStream(metadata, queue.shard)) return queue.arguments[listArgument] === true && isPassing(metadata, queue);
+  return isRedisStream(session, queue) && [...metadata.bindingsTo(queue.vhost, 'queue', queue.name)].length === 0;
+}
+
+export function ownNamesOf(session: SessionContext): string[] {
+  const queues = [...session.broker.cluster.metadata.queues()].filter(({ vhost }) => vhost === session.vhost);
+  return queues
+    .filter((queue) => isOwn(session, queue))
+    .sort((a, b) => a.shard - b.shard)
+    .map(({ name }) => name);
+}
+
+function isShared(session: SessionContext, name: string): boolean {
+  const queue = session.broker.cluster.metadata.queue(session.vhost, name);
+  return queue !== undefined && !isOwn(session, queue);
+}
+
+const sharedError = (name: string): BrokerError =>
+  new BrokerError(
+    'precondition-failed',
+    `'${name}' was not deleted, because another protocol has just begun to use it. Send the command again for the remaining keys`,
+  );
+
 const streamTimeoutError = (name: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
     `'${name}' is a stream, and only lists and locks can expire. Limit the stream with MAXLEN or MINID, or with a policy that sets max-age`,
   );
 
-export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
-  const { rights } = session;
+export function refusalOf(session: SessionContext, request: ListRequest): BrokerError | null {
+  const [{ rights }, { kind, keys }] = [session, request];
   const early = reservedKey(keys) ?? session.lateRefusal();
-  if (early !== null) return early;
+  // The key of `lockNames` is only a cursor.
+  if (early !== null || kind === 'lockNames') return early;
+  if (request.kind === 'delete' && request.ifOwn && isShared(session, keys[0]!)) return sharedError(keys[0]!);
   if (kind === 'delete' && namesStream(session, keys[0]!))
     return rights.refusal('declare and delete queues', 'queue', keys[0]!) ?? foreignStreamError(session, keys[0]!);
   if (kind === 'push' || kind === 'pushIfThere') return rights.refusal('publish messages', 'exchange', '');
@@ -122,7 +150,7 @@ export function notLockError(session: SessionContext, name: string): BrokerError
 
 /** The holder of a lock can still read, extend and release it after another protocol has declared a queue or stream of that name. */
 export const isOfHeldLock = (requests: readonly ListRequest[]): boolean =>
-  requests.length === 1 && ['token', 'unlock', 'prolong'].includes(requests[0]!.kind);
+  requests.length === 1 && ['token', 'unlock', 'prolong', 'lockNames'].includes(requests[0]!.kind);
 
 /** Where a transaction is carried out. `missing`: the lists that must be made there first. */
 export interface Location {
@@ -150,6 +178,8 @@ export function locate(
   if (!isInForce('keyTimeouts', metadata.machineVersion) && requests.some(({ kind }) => isTimeoutKind(kind)))
     return new BrokerError('unavailable', notYetInForce('keyTimeouts', 'the timeout of a key', metadata));
   const first = requests[0]?.kind;
+  if (first === 'lockNames' && !isInForce('flushes', metadata.machineVersion))
+    return new BrokerError('unavailable', notYetInForce('flushes', 'FLUSHDB', metadata));
   let anchor = first === 'check' || first === 'watch' ? watched : null;
   const missing: string[] = [];
   let stranger: string | null = null;

@@ -35,6 +35,7 @@ import {
   namesOf,
   namesStream,
   notLockError,
+  ownNamesOf,
   refusalOf,
 } from './keys.ts';
 import type { Link } from './link.ts';
@@ -106,6 +107,11 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   names(cursor: number, count: number, reply: Reply<NamesPage>): void {
     this.session.received();
     whenFresh(this.session, reply, () => reply({ ok: true, value: namesOf(this.session, cursor, count) }));
+  }
+
+  ownNames(reply: Reply<readonly string[]>): void {
+    this.session.received();
+    whenFresh(this.session, reply, () => reply({ ok: true, value: ownNamesOf(this.session) }));
   }
 
   resume(): void {

@@ -45,6 +45,7 @@ export const redisDoor: ConnectionDoor = {
       'EXPIREAT',
       'PEXPIREAT',
       'PERSIST',
+      'FLUSHDB',
     ],
     'move messages to other queues': ['LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH'],
     'declare and delete queues': [
@@ -54,7 +55,7 @@ export const redisDoor: ConnectionDoor = {
       'SET',
       'a command that makes a queue or a stream',
       'XADD that trims',
-      'DEL of a stream',
+      'DEL or FLUSHDB of a stream',
     ],
     'ask for one queue': [
       'LLEN',

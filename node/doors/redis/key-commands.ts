@@ -3,6 +3,7 @@
 import { KeyType, type ListRequest, type NamesPage } from '../../broker/lists/api.ts';
 import { keyOfQueue, suffixOfQueue } from './databases.ts';
 import { errorText, Refusal, syntaxError } from './errors.ts';
+import { flushCommand } from './flush-command.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { globOf, integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
 import type { Value } from './writer.ts';
@@ -86,6 +87,7 @@ export const keyCommands: Readonly<Record<string, Command>> = {
       reply: (writer, type) => writer.status(typeNames[type!]!),
     }),
   },
+  FLUSHDB: flushCommand,
   SCAN: { arity: -2, alone: scan },
   KEYS: {
     arity: 2,

@@ -134,7 +134,8 @@ export class Replies implements ListEvents {
 
   item(item: StoredMessage | number | Buffer): void {
     const call = this.#calls[this.#first]!;
-    if (typeof item === 'number' || Buffer.isBuffer(item)) this.#owner.writer.value(item);
+    if (call.takeBytes !== undefined) call.takeBytes(item as Buffer);
+    else if (typeof item === 'number' || Buffer.isBuffer(item)) this.#owner.writer.value(item);
     else this.#owner.writer.body(item);
     const { kind } = call.requests[0]!;
     if (kind === 'pop') this.hasPopped = this.isInPop = true;

@@ -67,6 +67,8 @@ export interface Call extends ListTransaction {
   reply(writer: ReplyWriter, answer: number | null, list: number): void;
   /** Absent: the error is the reply. */
   readonly fail?: (error: BrokerError) => void;
+  /** Gets the token with which its request is answered. Absent: the token is written. */
+  readonly takeBytes?: (bytes: Buffer) => void;
   /** So many of the next calls write nothing, if this one gets no number or throws a `Refusal`. */
   readonly covers?: number;
   /**

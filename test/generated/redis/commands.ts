@@ -100,6 +100,7 @@ const table: readonly (readonly [string, RegExp, ...string[]])[] = [
   ['KEYS', array, 'pattern'],
   ['SCAN', array, '0', 'count MATCH pattern COUNT count TYPE LIST'],
   ['DBSIZE', integer, ''],
+  ['FLUSHDB', ok, '', 'ASYNC'],
   ['WATCH', ok, 'key+', 'any+'],
   ['MULTI DISCARD UNWATCH QUIT', ok, ''],
   ['EXEC TIME', array, ''],
