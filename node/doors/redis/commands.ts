@@ -9,6 +9,7 @@ import { asAbort, errorText, Refusal, Unsupported, wrongArity } from './errors.t
 import { keyCommands, requestsOf } from './key-commands.ts';
 import { asOk, listCommands } from './list-commands.ts';
 import { lockCommands } from './lock-commands.ts';
+import { scriptCommands } from './script-commands.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { deleteCommands } from './streams/delete-commands.ts';
 import { entryCommands } from './streams/entry-commands.ts';
@@ -30,6 +31,7 @@ const table = new Map<string, Command>(
     ...groupCommands,
     ...readCommands,
     ...lockCommands,
+    ...scriptCommands,
   }),
 );
 const ownArities = new Map(Object.entries({ MULTI: 1, EXEC: 1, DISCARD: 1, WATCH: -2, UNWATCH: 1 }));

@@ -394,3 +394,19 @@ it('answers LOADING without a majority, and loses no element by a pop whose fate
   await world.run(5_000);
   expect(await world.connect(2).ask('LRANGE k 0 -1')).toEqual(['a', 'b']);
 });
+
+it.each(['3236c446d3b876265fe40ac665cb6dc17e6242b0', 'b9af23c13eeefc2ae7a9375fe3d3645e2e9c9fc8'])(
+  "Logstash's script %s takes a batch from the left, and replies with an empty array at the end",
+  async (sha) => {
+    const client = (await RedisWorld.start({ nodes: 1 })).connect();
+    const take = (lastIndex: number) => `EVALSHA ${sha} 1 logs ${lastIndex}`;
+    expect(await client.all(take(1), 'RPUSH logs a b c', take(-1), take(1), take(1), take(1))).toEqual([
+      [],
+      3,
+      expect.stringMatching(/^-ERR .*at least 0/),
+      ['a', 'b'],
+      ['c'],
+      [],
+    ]);
+  },
+);
