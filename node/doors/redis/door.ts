@@ -27,7 +27,7 @@ export const redisDoor: ConnectionDoor = {
       'XGROUP',
       'XREADGROUP',
       'XACK',
-      'XACKDEL',
+      'the acknowledgement of XACKDEL',
       'XPENDING',
       'XCLAIM',
       'XAUTOCLAIM',
