@@ -163,7 +163,8 @@ export class SessionEntries implements BrokerEntries {
         );
       if (answer.obstacle === 'untimed' && operation.kind === 'deliver') {
         const earlier: KnownTimes | undefined = operation.times;
-        const times = await this.#recordsOf(done.stream, job).times(answer.from, operation.count, attempt++);
+        const count = Math.max(operation.count, answer.records ?? 0);
+        const times = await this.#recordsOf(done.stream, job).times(answer.from, count, attempt++);
         if (answer.from !== earlier?.from) until = clock.now() + deadlineMilliseconds;
         operation = { ...operation, times };
       } else if (answer.obstacle === 'again') {

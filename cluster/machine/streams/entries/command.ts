@@ -195,8 +195,8 @@ export type Obstacle =
   | { readonly obstacle: 'noGroup' | 'compacted' | 'transactional' | 'again' | 'tooLong' }
   /** `all`: the streams of the Raft group have too much together. `deleted`: the stream has too many runs of deleted entries. */
   | { readonly obstacle: 'full'; readonly of: keyof GroupLimits | 'all' | 'deleted' }
-  /** The machine does not know the times of the records from this offset on. */
-  | { readonly obstacle: 'untimed'; readonly from: number };
+  /** The machine does not know the times of the records from this offset on. `records`: how many it needs, including deleted ones. */
+  | { readonly obstacle: 'untimed'; readonly from: number; readonly records?: number };
 
 export type EntryAnswer<Kind extends EntryKind = EntryKind> = { readonly value: EntryAnswers[Kind] } | Obstacle;
 

@@ -41,10 +41,10 @@ export function trimDeleted({ stream, now, bounds }: Run): void {
   stream.deleted.forgetBefore(firstEntryOf(stream));
 }
 
-/** The offset behind the first `count` entries, or `until` if that is lower. */
-export function offsetAfter(stream: Stream, count: number, until: number): number {
-  let offset = firstEntryOf(stream) + count;
-  for (const [first, next] of stream.deleted?.runsFrom(0) ?? []) {
+/** The offset behind `count` entries, or `until` if that is lower. The entry at `from` must not be deleted. */
+export function offsetAfter(stream: Stream, from: number, count: number, until: number): number {
+  let offset = from + count;
+  for (const [first, next] of stream.deleted?.runsFrom(from) ?? []) {
     if (first >= Math.min(offset, until)) break;
     offset += next - first;
   }

@@ -45,6 +45,8 @@ export interface Run {
 const ownLimits: GroupLimits = { groups: 2, consumers: 8, pending: 256 };
 /** Runs of times that a group keeps for its next reads. */
 const aheadMax = 128;
+/** Records whose times a delivery requests because of deleted entries. With those that the node adds, they fit into an operation. */
+const timedRecordsMax = 10_000;
 /** To look at so many pending entries takes as long as to change one. */
 const looksPerWork = 64;
 /** Pending entries that a search for idle ones looks at, for each one that it may claim. */
@@ -136,7 +138,12 @@ function trim(run: Run, { keep, offset = 0, id, limit }: EntryOperation<'trim'>)
   const length = lengthOf(stream);
   const place =
     id === undefined ? { offset: keep === undefined ? offset : stream.next, isExact: true } : placeOf(run, id);
-  hide(stream, offsetAfter(stream, Math.min(length - (keep ?? 0), limit || length), place.offset), now, bounds);
+  hide(
+    stream,
+    offsetAfter(stream, firstEntryOf(stream), Math.min(length - (keep ?? 0), limit || length), place.offset),
+    now,
+    bounds,
+  );
   trimDeleted(run);
   return { value: { removed: length - lengthOf(stream), isExact: place.isExact } };
 }
@@ -196,7 +203,7 @@ function deliver(
   group.next = first;
   const found = runs.reduce((sum, [from, end]) => sum + end - from, 0);
   const isShort = found < wanted && next < stream.next;
-  if (isShort && (runs.length === 0 || times === undefined)) return { obstacle: 'untimed', from: first };
+  if (isShort && (runs.length === 0 || times === undefined)) return untimed(stream, first, wanted);
   if (runs.length > 0 && room <= 0) return full(run, limits, 'pending');
   for (const [from, end, time] of runs) {
     for (let offset = from; isPending && offset < end; offset++)
@@ -211,6 +218,11 @@ function deliver(
   group.ahead = left.length === 0 || next < known!.first ? null : { from: next, first: next, runs: left };
   const value = { first, next, isAtEnd: next === stream.next };
   return { value: stream.deleted === null ? value : { ...value, spans: spansOf(runs) } };
+}
+
+function untimed(stream: Stream, from: number, count: number): Obstacle {
+  if (stream.deleted === null) return { obstacle: 'untimed', from };
+  return { obstacle: 'untimed', from, records: offsetAfter(stream, from, count, from + timedRecordsMax) - from };
 }
 
 function spansOf(runs: readonly TimeRun[]): OffsetRun[] {

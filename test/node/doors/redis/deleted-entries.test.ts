@@ -71,9 +71,8 @@ it('delivers the entries behind a long run of deleted ones in closed ranges', as
   await world.run(1_000);
   await client.ask(['XDEL', 's', ...ids.slice(1, 1_400)]);
   await add(client, 100);
-  const delivered: string[] = [];
-  while (delivered.length < 4) delivered.push(...readIds(await client.ask('XREADGROUP GROUP g w COUNT 2 STREAMS s >')));
-  expect(delivered.slice(0, 4)).toEqual([ids[0], ...ids.slice(1_400, 1_403)]);
+  const delivered = readIds(await client.ask('XREADGROUP GROUP g w COUNT 4 STREAMS s >'));
+  expect(delivered).toEqual([ids[0], ...ids.slice(1_400, 1_403)]);
 });
 
 it('lets a reader wait behind deleted entries', async () => {
