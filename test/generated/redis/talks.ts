@@ -49,7 +49,9 @@ export function createTalk(dice: Dice, { user, password }: Login): Talk {
       : dice.some(8, any);
   const pipelines = Array.from({ length: dice.below(6) }, pipeline);
   // Most commands on streams need a group.
-  if (dice.chance(0.5)) pipelines.unshift([commandOf('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM'), named('XADD')]);
+  const ofGroup = () => named(dice.pick(['XREADGROUP', 'XPENDING', 'XCLAIM', 'XAUTOCLAIM']));
+  if (dice.chance(0.5))
+    pipelines.unshift([commandOf('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM'), named('XADD'), ofGroup()]);
   if (dice.chance(0.7)) pipelines.splice(dice.below(2), 0, [commandOf('AUTH', user, password)]);
   // Without this the first command would log in as guest.
   if (dice.chance(0.15)) pipelines.unshift([commandOf('AUTH', `nobody-${dice.below(1e6)}`, 'wrong')]);
