@@ -31,6 +31,7 @@ import { pushing } from './workloads/pushing.ts';
 import { rebalancing } from './workloads/rebalancing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
+import { removals } from './workloads/removals.ts';
 import { repeating } from './workloads/repeating.ts';
 import { restoringAll } from './workloads/restoring-all.ts';
 import { searching } from './workloads/searching.ts';
@@ -117,6 +118,8 @@ const outlastingSeeds = 16;
 const listsSeeds = 8;
 /** The same for Redis's streams and locks. */
 const entriesSeeds = 8;
+/** The same for Redis's timeouts, FLUSHDB and XDEL. */
+const removalsSeeds = 20;
 /** The same for Kafka's transactions. */
 const exactlyOnceSeeds = 8;
 /** The same for Kafka's consumer protocol. */
@@ -187,6 +190,11 @@ export function planOf(options: SeedOptions): Plan {
   if (!hasTopics && forEntries.integer(entriesSeeds) === 0) {
     if (!chosen.includes(streaming)) versions = withStreams(versions, forEntries);
     chosen.push(entries);
+  }
+  const forRemovals = createMemoryRandom(Math.imul(options.seed, 0x2437_1973));
+  if (!hasTopics && forRemovals.integer(removalsSeeds) === 0) {
+    if (versions.streams === undefined) versions = withStreams(versions, forRemovals);
+    chosen.push(removals);
   }
   const forKafka = createMemoryRandom(Math.imul(options.seed, 0x6935_dacd));
   if (!hasTopics && forKafka.integer(exactlyOnceSeeds) === 0) {

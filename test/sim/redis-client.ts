@@ -91,6 +91,7 @@ export class RedisClient {
     if (replies.push(reply) < count) return;
     const errors = replies
       .flat()
+      .filter((reply) => typeof reply !== 'number')
       .map(String)
       .filter((text) => text.startsWith('-') && !text.startsWith('-BUSYGROUP'));
     if (errors.length === 0) return this.#continue(turn, replies);

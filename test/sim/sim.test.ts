@@ -33,7 +33,7 @@ const allTasks: readonly SeedTask[] = [
   ...profiles.flatMap((profile, place) => series(100 * place + 1, 6, { profile })),
   ...series(1001, 2, { profile: 'all', streams: true, encrypted: true }),
   ...failedSimulatorFlags.map(taskOf),
-  // Redis's consumer groups, among crashes and snapshots.
+  // Redis's consumer groups, timeouts and deletions, among crashes and snapshots.
   { seed: 3170, profile: 'all', nodes: null, twice: false },
   // Pushes.
   { seed: 74, profile: 'all', nodes: null, twice: true },

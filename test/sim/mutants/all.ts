@@ -15,6 +15,7 @@ import { pushMutants } from './pushes.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
 import { rebalancingMutants } from './rebalancing.ts';
 import { remoteBridgeMutants } from './remote-bridges.ts';
+import { removalMutants } from './removals.ts';
 import { seeds } from './seeds.ts';
 import { selectorMutants } from './selectors.ts';
 import { shovelMutants } from './shovels.ts';
@@ -33,6 +34,7 @@ export const mutants: readonly Mutant[] = [
   ...subscriptionMutants,
   ...listMutants,
   ...entryMutants,
+  ...removalMutants,
   ...transactionMutants,
   ...rebalancingMutants,
   ...pushMutants,
