@@ -181,6 +181,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'claim-leaves-an-entry-idle': 53,
   'waiting-consumer-is-not-woken': 3170,
   'any-token-releases-a-lock': 3170,
+  'timeout-outlives-its-list': 3170,
   'markers-leave-before-the-decision': 22,
   'late-open-reopens-a-transaction': 233,
   'batch-without-an-open-transaction-is-stored': 22,
