@@ -10,7 +10,6 @@ export {
   type RestoreTarget,
   type Scope,
 } from './backup/api.ts';
-export { chunksOf as inChunks } from './backup/chunks.ts';
 export { type CutNote, frameBytes, framesIn, messageOf, noteOf, type StreamOutline } from './backup/frames.ts';
 export { crc32, crc32c } from './checksums/sums.ts';
 export type { Cluster, JoinRequest } from './cluster.ts';

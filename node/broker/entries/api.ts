@@ -121,6 +121,8 @@ export interface BrokerEntries {
    * After `clear`, a stream counts as missing until a request with `makes`.
    */
   commit(commands: readonly PlannedCommand[]): Promise<void>;
+  /** The request that a transaction must plan for `EntryStream.select`. */
+  selectionRequest(selection: Selection): EntryRequest<'state'>;
   refusal(key: string, use: EntryUse): BrokerError | null;
   /** Null: there is no stream. */
   add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null>;

@@ -44,6 +44,7 @@ const limited = new Set<EntryKind>(['create', 'join', 'deliver', 'repeat', 'clai
 export class SessionEntries implements BrokerEntries {
   readonly #session: SessionContext;
   readonly waiting: Waiting;
+  readonly selectionRequest = selectionRequest;
   readonly #rounds: Rounds;
   readonly #turns = new Turns(readsAtOnceMax);
 

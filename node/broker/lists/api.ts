@@ -41,7 +41,7 @@ export type ListRequest = { readonly keys: readonly string[] } & (
     }
   /** Answers the earlier length. */
   | { readonly kind: 'length' | 'watch' }
-  /** The same. `ifOwn`: it fails unless `BrokerLists.ownNames` has the key, or the key is missing. */
+  /** Answers the earlier length. `ifOwn`: it fails unless `BrokerLists.ownNames` has the key, or the key is missing. */
   | { readonly kind: 'delete'; readonly ifOwn?: true }
   /** Answers a `KeyType`. This and `delete` also take a stream, in a divisible transaction. */
   | { readonly kind: 'type' }

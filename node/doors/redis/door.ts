@@ -1,6 +1,6 @@
 // Redis in the list of doors.
 
-import { lockTokenBytesMax, streamBounds } from '../../../cluster/index.ts';
+import { idsInAllGroupsMax, lockTokenBytesMax, streamBounds } from '../../../cluster/index.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
@@ -110,6 +110,7 @@ export function redisOptions(settings: Settings): RedisOptions {
     loginBytesMax: 16 * 1024 + tokenBytesMax(settings),
     commandBytesMax: settings['redis.command.bytes.max'],
     keysMax: settings['redis.keys.max'],
+    idsInAllGroupsMax,
     pendingReplyMax: settings['redis.pending.reply.max'],
     entryBytesMax: streamBounds.bodyBytesMax,
     tokenBytesMax: lockTokenBytesMax,

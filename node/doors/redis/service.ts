@@ -24,6 +24,8 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   readonly commandBytesMax: number;
   readonly keysMax: number;
   readonly pendingReplyMax: number;
+  /** Ids in one request that searches all consumer groups. */
+  readonly idsInAllGroupsMax: number;
   readonly entryBytesMax: number;
   /** The token of a lock has this many bytes at most. */
   readonly tokenBytesMax: number;

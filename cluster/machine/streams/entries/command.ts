@@ -121,7 +121,7 @@ export interface FoundPlace {
 
 /** What a stream knows of its deleted entries. */
 export interface Deletions {
-  /** Those behind the first entry. */
+  /** The number of deleted entries behind the first entry. */
   readonly count: number;
   readonly highest: EntryId;
   /** The offset behind the last entry that is left. */
@@ -207,7 +207,7 @@ const promptKinds = new Set<EntryKind>(['state', 'trim', 'clear', 'acknowledge',
 
 /** Entries that one operation can name or get. */
 const entriesPerOperationMax = 16_384;
-/** The same for an operation that searches every consumer group for each entry. */
+/** Entries that one operation can name if it searches every consumer group for each of them. */
 export const idsInAllGroupsMax = 128;
 
 const isName: Test = (value) => typeof value === 'string' && value.length <= 255;

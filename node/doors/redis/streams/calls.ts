@@ -106,6 +106,9 @@ export function spansOf(ids: readonly EntryId[]): Span[] {
   return spans;
 }
 
+export const chunksOf = (ids: readonly EntryId[], length: number): EntryId[][] =>
+  Array.from({ length: Math.ceil(ids.length / length) }, (_, at) => ids.slice(at * length, (at + 1) * length));
+
 /** The ids that have a record in the stream. Their entries may be trimmed or deleted. */
 export async function existingIds(stream: EntryStream, ids: readonly EntryId[]): Promise<EntryId[]> {
   const end = (await stream.end()) ?? 0;

@@ -1,11 +1,11 @@
 // XDEL and XACKDEL. No state.
 
-import { type EntryId, idsInAllGroupsMax, inChunks } from '../../../../cluster/index.ts';
+import type { EntryId } from '../../../../cluster/index.ts';
 import type { EntryRequest, EntryStream, PlannedRequest, Steps } from '../../../broker/entries/api.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
-import { existingIds, loneCall, promptCall, type Write } from './calls.ts';
+import { chunksOf, existingIds, loneCall, promptCall, type Write } from './calls.ts';
 import { idOf } from './ids.ts';
 
 type References = EntryRequest<'acknowledgeAndDelete'>['references'];
@@ -25,7 +25,7 @@ function deleteEntries([word, ...words]: Words, client: Client): Call {
   // The state machine does not know the times of older records, so the node checks that each id belongs to the record at its offset.
   const findRequests = async (stream: EntryStream | null): Promise<EntryRequest<'delete'>[]> => {
     if (stream === null) return [];
-    const found = inChunks(await existingIds(stream, ids), client.service.options.pendingReplyMax);
+    const found = chunksOf(await existingIds(stream, ids), client.service.options.pendingReplyMax);
     return Array.from(found, (some) => ({ kind: 'delete', stream: stream.uid, ids: some }));
   };
   let planned: EntryRequest<'delete'>[] | undefined;
@@ -59,9 +59,9 @@ function readOptions(words: Words): { references: References; ids: EntryId[] } {
 function acknowledgeAndDelete([word, name, ...words]: Words, client: Client): Call {
   const [key, group, { references, ids }] = [keyOf(word, client), nameOf(name, 'group'), readOptions(words)];
   const { entries } = client.login;
-  const { pendingReplyMax } = client.service.options;
+  const { pendingReplyMax, idsInAllGroupsMax } = client.service.options;
   const requests = Array.from(
-    inChunks(ids, references === 'keep' ? pendingReplyMax : idsInAllGroupsMax),
+    chunksOf(ids, references === 'keep' ? pendingReplyMax : idsInAllGroupsMax),
     (some): EntryRequest<'acknowledgeAndDelete'> => ({ kind: 'acknowledgeAndDelete', group, references, ids: some }),
   );
   const uses = { keys: [key], uses: ['read', 'remove'] as const, plan: () => plannedOf(key, requests) };

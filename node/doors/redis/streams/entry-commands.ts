@@ -9,7 +9,6 @@ import type {
   Steps,
   StreamState,
 } from '../../../broker/entries/api.ts';
-import { selectionRequest } from '../../../broker/entries/selection.ts';
 import { Refusal, syntaxError, Unsupported, wrongArity } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, type Words } from '../words.ts';
@@ -151,16 +150,20 @@ const range = (isBackwards: boolean): Command => ({
       count = Math.max(0, integerOf(options[at + 1]));
     }
     const selection = { bounds: [start, idAfter(stop)], count, isBackwards };
-    const call = loneCall(client, usesOf(key, 'read', selectionRequest(selection)), async (steps) => {
-      const stream = await client.login.entries.open(key, 'read', false, steps);
-      const found = await stream?.select(selection);
-      if (!found) return withValue([]);
-      if (count === 0) return (writer) => writer.array(null);
-      const entries = await gather(client, stream!, found.spans, { isBackwards });
-      client.writer.array(entries.count);
-      await entries.write();
-      return written;
-    });
+    const call = loneCall(
+      client,
+      usesOf(key, 'read', client.login.entries.selectionRequest(selection)),
+      async (steps) => {
+        const stream = await client.login.entries.open(key, 'read', false, steps);
+        const found = await stream?.select(selection);
+        if (!found) return withValue([]);
+        if (count === 0) return (writer) => writer.array(null);
+        const entries = await gather(client, stream!, found.spans, { isBackwards });
+        client.writer.array(entries.count);
+        await entries.write();
+        return written;
+      },
+    );
     return { ...call, reads: [key], onlyReads: true };
   },
 });

@@ -1,12 +1,22 @@
 // The commands of the consumer groups of streams, except XREADGROUP. No state.
 
-import { type EntryAnswers, type EntryId, type EntryKind, inChunks } from '../../../../cluster/index.ts';
+import type { EntryAnswers, EntryId, EntryKind } from '../../../../cluster/index.ts';
 import type { EntryRequest, EntryStream, PlannedRequest } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from '../words.ts';
-import { existingIds, gather, loneCall, promptCall, spansOf, type Uses, type Write, written } from './calls.ts';
+import {
+  chunksOf,
+  existingIds,
+  gather,
+  loneCall,
+  promptCall,
+  spansOf,
+  type Uses,
+  type Write,
+  written,
+} from './calls.ts';
 import { boundOf, idAfter, idOf, idText, readId, startOf, stopOf } from './ids.ts';
 
 export const noGroupFor = (key: string, group: string): Refusal =>
@@ -127,7 +137,7 @@ function change(words: Words, client: Client): Call {
 function acknowledge([word, name, ...words]: Words, client: Client): Call {
   const [key, group, ids] = [keyOf(word, client), nameOf(name, 'group'), words.map((id) => idOf(id))];
   const requests = Array.from(
-    inChunks(ids, client.service.options.pendingReplyMax),
+    chunksOf(ids, client.service.options.pendingReplyMax),
     (some) => ({ kind: 'acknowledge', group, ids: some }) as const,
   );
   const plan = () => requests.map((request): PlannedRequest => ({ key, use: 'read', request }));

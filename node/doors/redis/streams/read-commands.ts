@@ -10,7 +10,6 @@ import type {
   Span,
   Steps,
 } from '../../../broker/entries/api.ts';
-import { selectionRequest } from '../../../broker/entries/selection.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
@@ -72,7 +71,7 @@ const reading = (isOfGroup: boolean): Command => ({
     const plan: Plan = (earlier) =>
       isOfGroup
         ? planForGroup({ client, ...terms }, sources, earlier)
-        : sources.map((source) => plannedSearch(source, terms.count));
+        : sources.map((source) => plannedSearch(client, source, terms.count));
     const call = loneCall(client, { keys, uses: ['read'], plan }, run);
     const takesEntries = isOfGroup && sources.some(({ after }) => after === null);
     return { ...call, waitMilliseconds, reads: keys, onlyReads: !isOfGroup, takesEntries };
@@ -161,10 +160,10 @@ const selectionOf = ({ after }: Source, count: number): Selection => ({
   isBackwards: false,
 });
 
-const plannedSearch = (source: Source, count: number): PlannedRequest => ({
+const plannedSearch = ({ login }: Client, source: Source, count: number): PlannedRequest => ({
   key: source.key,
   use: 'read',
-  request: selectionRequest(selectionOf(source, count)),
+  request: login.entries.selectionRequest(selectionOf(source, count)),
 });
 
 /** The request that gives the consumer its entries of one stream, out of `streams`. */
