@@ -17,7 +17,7 @@ import {
 } from './command.ts';
 import { DeletedEntries } from './deleted.ts';
 import type { RedisGroup } from './group.ts';
-import type { Run } from './operations.ts';
+import type { Run } from './run.ts';
 
 /** With this many runs, a stream accepts no deletion that starts a further run. The lower limit applies while the Raft group is crowded. */
 export const deletedRunsMax = 262_144;

@@ -9,7 +9,8 @@ import type { Stream } from '../stream.ts';
 import { hide } from '../trimming.ts';
 import { type EntryAnswer, type EntryOperation, isPrompt } from './command.ts';
 import { trimDeleted } from './deleting.ts';
-import { carryOut, type Run } from './operations.ts';
+import { carryOut } from './operations.ts';
+import type { Run } from './run.ts';
 
 /** Work is counted in pending entries that are changed or told: about a microsecond each. */
 const workPerEntry = 16_384;

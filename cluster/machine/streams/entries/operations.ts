@@ -1,7 +1,5 @@
 // The operations of Redis's clients on one stream, as Redis 7.2 does them. The numbers here are rules of machine version 24. PURE, without state.
 
-import type { StreamBounds } from '../bounds.ts';
-import type { Ranges } from '../ranges.ts';
 import type { Stream } from '../stream.ts';
 import { firstEntryOf, hide } from '../trimming.ts';
 import {
@@ -27,19 +25,7 @@ import {
 import { type Consumer, RedisGroup } from './group.ts';
 import { lastIdOf, placeInClosedParts, placeInOpenPart, type TimeRun, timesFrom } from './ids.ts';
 import type { PendingEntry } from './pending.ts';
-
-/** An operation while it is carried out. */
-export interface Run {
-  readonly stream: Stream;
-  readonly ranges: Ranges;
-  readonly bounds: StreamBounds;
-  readonly now: number;
-  /** The entry has done enough. */
-  readonly isTired: boolean;
-  /** The streams of the Raft group have too much together. */
-  readonly isCrowded: boolean;
-  work: number;
-}
+import type { Run } from './run.ts';
 
 /** What each stream and group may have while the Raft group is crowded. */
 const ownLimits: GroupLimits = { groups: 2, consumers: 8, pending: 256 };
