@@ -46,7 +46,9 @@ const validatorFor = (host: string) => {
   return promisify(validator.validate.bind(validator));
 };
 const keyNames = () =>
-  [...metadata().parameters.parameters(null)].map(({ name }) => name).filter((name) => name.startsWith('sns_signing_key_'));
+  [...metadata().parameters.parameters(null)]
+    .map(({ name }) => name)
+    .filter((name) => name.startsWith('sns_signing_key_'));
 
 it('envelopes of both signature versions are valid, whichever node signs them or serves the certificate', async () => {
   const host = await startProxy();
