@@ -10,6 +10,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
+import { wishHeaders } from '../../message/extras.ts';
 import { invalid } from './errors.ts';
 import type { Input } from './protocol.ts';
 
@@ -103,7 +104,8 @@ export function toHeaders(attributes: MessageAttributes): Arguments {
   const apart: [string, MessageAttribute][] = [];
   for (const [name, attribute] of Object.entries(attributes)) {
     const { DataType, StringValue, BinaryValue } = attribute;
-    if (brokerHeader.test(name) || name.length > headerNameBytesMax) apart.push([name, attribute]);
+    if (brokerHeader.test(name) || wishHeaders.includes(name) || name.length > headerNameBytesMax)
+      apart.push([name, attribute]);
     else {
       headers.push([name, BinaryValue === undefined ? StringValue! : { bytes: BinaryValue }]);
       const isTold = (DataType === 'String' || DataType === 'Binary') && !name.startsWith('x-');
