@@ -46,7 +46,7 @@ it('a copy reaches the second cluster, and a shovel drains it', async () => {
     federation: `--uri ${uri()}`,
   };
   for (const [kind, flags] of Object.entries(bridges)) await warren(`${kind} add own ${flags}`);
-  await follow('remote-shovels.md', 1);
+  await follow('remote-shovels.md', 2);
   const pausedIn = async (cluster: typeof here) =>
     (await warren('definitions export', cluster)).split('"paused": true').length - 1;
   expect([await pausedIn(here), await pausedIn(there)]).toEqual([0, 3]);
