@@ -2,6 +2,7 @@
 // releases must replay the fan-outs, and find the topic and its subscriptions under the same ARNs.
 
 import { deepStrictEqual, ok, strictEqual } from 'node:assert';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isInForce } from '../../cluster/index.ts';
 import { Changes } from '../../node/access/changes.ts';
 import { Turns } from '../../node/base/turns.ts';
@@ -99,7 +100,7 @@ function clientOf(world: DoorWorld, place: Place) {
     wireRefusal: () => null,
   });
   const sqs = { admin, clients, turns, wall, queues: new Queues(admin), rights: new QueueRights(admin) };
-  const service = new SnsService(sqs as SqsContext, { pushes: bridges } as never, snsOptions, 1_024);
+  const service = new SnsService(sqs as SqsContext, { pushes: bridges, sealer } as never, snsOptions, 1_024);
   const { uid, tags } = cluster.metadata.access.user('ann')!;
   const caller = {
     ...{ principal: { user: 'ann', uid, tags }, remoteAddress: '', region: 'eu-west-1', origin: 'http://node.test' },
@@ -115,7 +116,12 @@ function clientOf(world: DoorWorld, place: Place) {
     const body = Buffer.from(`${new URLSearchParams(snsFields({ Action, TopicArn: arnOf('sns', place), ...input }))}`);
     let isDone = false;
     const answer = service.answer({ method: 'POST', url: '/', header, body }, caller, 'id');
-    await Promise.all([answer.finally(() => (isDone = true)), world.until(() => isDone)]);
+    // Keys and signatures are computed by other threads, in real time.
+    const runWorld = async () => {
+      for (let step = 0; step < 30_000 && !isDone; step++) await Promise.all([world.run(1), sleep(1)]);
+      ok(isDone, `${Action} has no answer`);
+    };
+    await Promise.all([answer.finally(() => (isDone = true)), runWorld()]);
     return `${(await answer).body}`;
   };
   const publish = (Message: string, StringValue: string) =>

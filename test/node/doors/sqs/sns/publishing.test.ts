@@ -52,7 +52,7 @@ it('gives the largest message to queues of all shards, though no entry holds its
   for (const [i, name] of names.entries()) await subscribe(TopicArn, name, i < 6 ? {} : raw);
   expect(new Set(names.map((name) => metadata().queue('/', name)!.shard)).size).toBeGreaterThan(1);
   const message = '"ä\n'.repeat(65_536);
-  expect((await publish(TopicArn, `${message}!`)).one('Message')).toContain('sns.message.bytes.max');
+  expect((await publish(TopicArn, `${message}!`)).one('Message')).toContain('MaximumMessageSize is 262144 bytes');
   const answers = await Promise.all([1, 2, 3].map(() => publish(TopicArn, message)));
   expect(answers.map(({ code }) => code)).toEqual([null, null, null]);
   for (const [i, name] of names.entries())
