@@ -60,6 +60,7 @@ describe('a node', () => {
       ...{ 'websocket.local.users': 'kiosk', 'websocket.message.bytes.max': '2MiB', 'mqtt.certificate.login': 'on' },
       ...{ 'proxies.http': '127.0.0.1', 'http.idle.seconds': '1', 'http.request.seconds': '1' },
       ...{ 'websocket.stomp.port': `${ofStomp}`, 'websocket.protocols': 'mqtt', 'http.connections.max': '6' },
+      ...{ 'stomp.anonymous.user': 'display', 'stomp.anonymous.password': 'a long secret' },
     },
   });
   const http = () => cluster().nodes[0]!.http;
@@ -100,6 +101,7 @@ describe('a node', () => {
     ]).toEqual(
       ['websocket.http.protocols', 'websocket.protocols', 'only STOMP'].map((way) => expect.stringContaining(way)),
     );
+    await addUser('display');
     const socket = new WebSocket(stomp).on('open', () => socket.send('CONNECT\n\n\0DISCONNECT\nreceipt:r\n\n\0'));
     const commands: string[] = [];
     await once(
@@ -129,7 +131,9 @@ describe('a node', () => {
       expect(await loginAt(url(), {}, page)).toBe('Not authorized');
       expect(await loginAt(url(), shop, page)).toBe('in');
     }
-    for (const user of [{ username: '/:guest', password: 'guest' }, kiosk])
+    const anonymousUser = await addUser('display');
+    expect(await loginAt(url(), anonymousUser)).toBe('in');
+    for (const user of [{ username: '/:guest', password: 'guest' }, kiosk, anonymousUser])
       expect(await loginAt(url(), user, other)).toBe('Bad username or password');
     expect(await loginAt(`wss://localhost:${ownTls}/ws`, certified, other)).toBe('Not authorized');
     for (const origin of [http(), 'https://app.example']) expect(await loginAt(url(), {}, { origin })).toBe('in');

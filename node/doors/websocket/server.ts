@@ -26,6 +26,13 @@ const fragmentBytes = 4_000;
 
 type Refusal = readonly [status: number, error: string, reason: string];
 
+/** The users whose password the node supplies for clients without a name. Any page could type guest's first password, so that one is left out. */
+const anonymousUsers = (settings: Settings): string[] =>
+  (['mqtt', 'stomp'] as const).flatMap((protocol) => {
+    const [user, password] = [settings[`${protocol}.anonymous.user`], settings[`${protocol}.anonymous.password`]];
+    return settings[`${protocol}.anonymous`] === 'off' || (user === 'guest' && password === 'guest') ? [] : [user];
+  });
+
 export function openWebSocket(settings: Settings, node: StartingNode): OpenRequestDoor {
   const upgrades = new Upgrades(settings, node);
   const guest: HttpGuest = {
@@ -70,7 +77,8 @@ class Upgrades implements HttpUpgrades {
 
   serve({ entrance }: RequestNode, targets: readonly WebSocketTarget[]): void {
     const { 'websocket.origins': origins, 'websocket.local.users': users } = this.#settings;
-    const isLocalUser = (user: string) => users.includes(user) || entrance.isLoopbackUser(user);
+    const locals = [...users, ...anonymousUsers(this.#settings)];
+    const isLocalUser = (user: string) => locals.includes(user) || entrance.isLoopbackUser(user);
     this.#serving = { targets, pages: { origins, isLocalUser } };
   }
 
