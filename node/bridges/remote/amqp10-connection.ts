@@ -46,6 +46,8 @@ export class Amqp10Connection implements FrameSink {
   refusal: string | null = null;
   /** True if the connection has ended because its source is a stream, and no offset was given. */
   hasFoundStream = false;
+  /** As `Connection.isDetour`, except that it has ended after the login. */
+  isDetour = false;
   awaitsHeader = true;
   readonly readBytesMax = frameBytesMax;
   readonly #run: BareRun;
@@ -236,7 +238,10 @@ export class Amqp10Connection implements FrameSink {
         fields.number(4, 'idle-time-out'),
       ];
       this.#sentFrameBytesMax = Math.max(frameBytesMin, Math.min(size, frameBytesMax));
-      this.#isRabbitMq = textOf(entryOf(fields.map(9, 'properties'), 'product')) === 'RabbitMQ';
+      const property = (name: string) => textOf(entryOf(fields.map(9, 'properties'), name));
+      this.isDetour = property('cluster_id') === this.#run.node.broker.clusterId && !this.#transport.isOwn;
+      if (this.isDetour) return this.fail('is this cluster');
+      this.#isRabbitMq = property('product') === 'RabbitMQ';
       if (idleMilliseconds) this.#transport.beatEvery(idleMilliseconds / 2);
       return this.#send('begin', null, uint(0), windowFrames, windowFrames);
     }

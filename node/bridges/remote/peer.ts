@@ -70,12 +70,14 @@ export class Peer {
 
   #addressOf(uri: string): Address | string {
     const { user, tags } = this.#run.principal;
-    const { defaultVhost, isOwn = false } = this.#remote;
+    const { defaultVhost, terminus, isOwn = false } = this.#remote;
     const address = localAddress(uri, user, defaultVhost) ?? readAddress(uri, defaultVhost);
-    if (typeof address === 'string' || address.own.isCertain) return address;
+    if (typeof address === 'string') return address;
+    const { mechanism } = terminus === undefined ? address : amqp10Address(uri, address);
     // Everybody knows the first password of `guest`. A policymaker must not gain that user's permissions by writing `localhost`.
-    const isLocalClient = address.user === user || tags.includes('administrator');
-    return { ...address, own: { isCertain: isOwn || this.#ownUris.has(uri), provenUser: null, isLocalClient } };
+    const isLocalClient = (mechanism !== 'ANONYMOUS' && address.user === user) || tags.includes('administrator');
+    const isCertain = address.own.isCertain || isOwn || this.#ownUris.has(uri);
+    return { ...address, own: { ...address.own, isCertain, isLocalClient } };
   }
 
   #connect(): void {
@@ -96,8 +98,7 @@ export class Peer {
       ...this.#events,
       opened: (connection) => this.#events.opened((this.connection = connection)),
       closed: (why) => {
-        const isDetour = this.#latest instanceof Connection && this.#latest.isDetour;
-        if (!isDetour || address.own.isCertain) return this.#closed(why, began);
+        if (!this.#latest?.isDetour || address.own.isCertain) return this.#closed(why, began);
         this.#ownUris.add(uri);
         this.#connect();
       },

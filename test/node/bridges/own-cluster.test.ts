@@ -40,6 +40,23 @@ describe('a shovel whose URI leads to its own cluster', () => {
     expect(new Set(world.login.mock.calls.map((call) => call[2]))).toEqual(new Set([remoteAddress]));
   });
 
+  const amqp10 = { 'src-protocol': 'amqp10', 'src-address': '/queues/q', 'src-queue': undefined } as const;
+
+  it('does not become guest by an anonymous AMQP 1.0 login under the name of its own user', async () => {
+    const world = await start();
+    await world.change({ kind: 'setUser', name: 'ann', tags: ['policymaker'] });
+    await world.shovel({ ...amqp10, 'src-uri': 'amqp://ann:any@other.test?sasl=anon' });
+    await world.run(3_000);
+    expect(world.login.mock.calls.at(-1)!.slice(0, 3)).toEqual(['guest', 'guest', 'bridge:0']);
+  });
+
+  it('notices by AMQP 1.0 that a proxy has led back to it', async () => {
+    const world = await start();
+    await world.publish(['a']);
+    await world.shovel({ ...amqp10, 'src-uri': other });
+    expect([await world.bodies('far'), world.net.sockets.size]).toEqual([['a'], 0]);
+  });
+
   it('ignores the host with the protocol local', async () => {
     const world = await startRemote();
     await world.publish(['a']);

@@ -63,12 +63,12 @@ export function failoverList(options: AmqpOptions, host: SocketHost, hostname: s
 /** `failover`: from `failoverList`. Null: a close with the reason of a refusal follows. */
 export function openFields(
   options: AmqpOptions,
-  { broker: { nodeName } }: SocketHost,
+  { broker: { nodeName, clusterId } }: SocketHost,
   failover: Value[] | null,
 ): Value[] {
   const { product, platform, clusterName, frameMax, channelMax, heartbeatSeconds } = options;
   const properties = symbolMap({
-    ...{ product, version, platform, cluster_name: clusterName, node: nodeName },
+    ...{ product, version, platform, cluster_name: clusterName, cluster_id: clusterId, node: nodeName },
     ...(failover?.length && { 'failover-server-list': failover }),
     ...(failover === null
       ? { 'amqp:connection-establishment-failed': true }
