@@ -6,7 +6,7 @@ import { Decoder } from '../../message/amqp10/decoder.ts';
 import { encodeValues } from '../../message/amqp10/encoder.ts';
 import { amend } from '../../message/amqp10/from-amqp091.ts';
 import { isAmqp10, readSectionCode, Section, StoredSections, storeParts } from '../../message/amqp10/stored.ts';
-import { described, propertyNames, textOf } from '../../message/amqp10/values.ts';
+import { described, map, propertyNames, textOf } from '../../message/amqp10/values.ts';
 import type { MessageProperties } from '../../message/fields.ts';
 import type { PublishRequest, Traits } from '../../message/types.ts';
 import type { ShovelTerms } from './definition.ts';
@@ -32,6 +32,21 @@ export function withoutAmqp10UserId(stored: Buffer): Buffer {
   decoder.skip();
   const properties = encodeValues([described(Section.properties, sections.properties.with(userIdIndex, null))]);
   return storeParts({ ...parts, bare: Buffer.concat([properties, parts.bare.subarray(decoder.at)]) });
+}
+
+/** Returns stored properties of any protocol without these application properties of AMQP 1.0. */
+export function withoutApplicationProperties(stored: Buffer, names: readonly string[]): Buffer {
+  if (!isAmqp10(stored)) return stored;
+  const sections = new StoredSections(stored);
+  const kept = sections.applicationProperties.filter(([name]) => !names.includes(textOf(name) ?? ''));
+  if (kept.length === sections.applicationProperties.length) return stored;
+  const parts = sections.partsWithout(new Set());
+  const decoder = new Decoder(parts.bare);
+  const hasProperties = readSectionCode(decoder) === Section.properties;
+  decoder.skip();
+  const before = parts.bare.subarray(0, hasProperties ? decoder.at : 0);
+  const bare = Buffer.concat([before, encodeValues([described(Section.applicationProperties, map(kept))])]);
+  return storeParts({ ...parts, bare });
 }
 
 /**

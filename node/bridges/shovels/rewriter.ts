@@ -19,7 +19,7 @@ import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
 import { blocked } from './destination.ts';
 import type { Hindrance } from './ends.ts';
-import { inOriginalFormat, keepsFormat, withoutAmqp10UserId } from './formats.ts';
+import { inOriginalFormat, keepsFormat, withoutAmqp10UserId, withoutApplicationProperties } from './formats.ts';
 import { encodeHeaders, withHistory } from './headers.ts';
 
 const historyHeader = 'x-shovelled';
@@ -54,7 +54,8 @@ export class Rewriter {
     // A view would keep the message's whole entry of the log in memory.
     const own = received === undefined ? Buffer.from(view) : view;
     const given = received ?? own.subarray(0, bodyStart - propertiesStart);
-    const stored = this.#terms.keepsUserId ? given : withoutAmqp10UserId(given);
+    const unspent = this.#terms.to?.terminus === undefined ? given : withoutApplicationProperties(given, spentHeaders);
+    const stored = this.#terms.keepsUserId ? unspent : withoutAmqp10UserId(unspent);
     const converted = asAmqp(stored);
     const changed = readLasting(this.#change(converted), null)!;
     const { properties, traits } =

@@ -5,12 +5,12 @@ import { noEvents } from '../../../../node/bridges/declaring.ts';
 import { inOriginalFormat } from '../../../../node/bridges/shovels/formats.ts';
 import { encodeValues } from '../../../../node/message/amqp10/encoder.ts';
 import { BodyKind, Section, StoredSections, storeParts } from '../../../../node/message/amqp10/stored.ts';
-import { described, propertyNames, textOf } from '../../../../node/message/amqp10/values.ts';
+import { described, map, propertyNames, textOf } from '../../../../node/message/amqp10/values.ts';
 import { readProperties } from '../../../../node/message/fields.ts';
 import { asAmqp } from '../../../../node/message/foreign.ts';
 import { PassedOn, storeMqtt } from '../../../../node/message/mqtt-properties.ts';
 import { publicationOf } from '../../../../node/message/outgoing.ts';
-import { directions, startRemote } from '../../../support/remote-world.ts';
+import { directions, other, startRemote } from '../../../support/remote-world.ts';
 import { fromFirst, type ShovelWorld, startShovels, stream } from '../../../support/shovel-world.ts';
 
 const empty = Buffer.alloc(0);
@@ -87,4 +87,19 @@ it('keeps the ordered group of an AMQP 1.0 message', () => {
   const converted = asAmqp(amqp10);
   const { traits } = inOriginalFormat(amqp10, converted, { properties: converted, traits: null }, {});
   expect(traits?.wishes?.group).toBe('customer-7');
+});
+
+it('removes a deduplication id from the application properties on the way to another broker', async () => {
+  const world = await startRemote();
+  const to = { 'dest-protocol': 'amqp10', 'dest-uri': other, 'dest-address': '/queues/far' } as const;
+  await world.shovel({ ...to, 'dest-queue': undefined });
+  const bare = encodeValues([
+    described(Section.properties, list),
+    described(Section.applicationProperties, map(Object.entries({ 'x-deduplication-id': '1', carrier: 'rail' }))),
+  ]);
+  const sent = storeParts({ ...new StoredSections(amqp10).partsWithout(new Set()), bare });
+  for (const stored of await shovelled(world, [sent, sent])) {
+    const { properties, applicationProperties } = new StoredSections(stored);
+    expect([textOf(properties[3]), applicationProperties]).toEqual(['invoice', [['carrier', 'rail']]]);
+  }
 });
