@@ -19,7 +19,7 @@ import { PacketType, PublishFlag } from './packets.ts';
 import { Reason } from './reasons.ts';
 import { RetainedProgress } from './retained-progress.ts';
 import type { Client } from './service.ts';
-import { type Grant, grantWith, plainGrants, type Subscriptions } from './subscriptions.ts';
+import { type Grant, grantFor, plainGrants, type Subscriptions } from './subscriptions.ts';
 import { isHiddenFrom } from './topics.ts';
 import { WaitingPackets } from './waiting-packets.ts';
 import { packetBytes, publishLength, writeAck, writePublish } from './writing.ts';
@@ -297,8 +297,7 @@ export class Deliveries {
       if (!isFull && unread.get(pattern) === place) {
         const { messages, next } = outcome.value;
         const options = this.#subscriptions.get(pattern);
-        const grant =
-          options && grantWith(null, this.consumer > 0 ? { ...options, qos: Math.min(1, options.qos) } : options);
+        const grant = options && grantFor(this.consumer > 0 ? { ...options, qos: Math.min(1, options.qos) } : options);
         if (grant !== undefined) for (const message of messages) this.#addRetained(message, pattern, grant, place.read);
         if (next === null || grant === undefined) unread.delete(pattern);
         else place.from = next;

@@ -10,7 +10,7 @@ import type { SubscriptionOptions } from '../../broker/mqtt-names.ts';
 import { subscribersExchange } from '../../broker/names.ts';
 import { keyOf } from '../../message/mqtt-topics.ts';
 import { type Client, queueTerms } from './service.ts';
-import { type Grant, grantWith } from './subscriptions.ts';
+import { type Grant, grantFor } from './subscriptions.ts';
 import { shareOf } from './topics.ts';
 
 /** A group outlives its last connection this long at least, so that a worker can start again. */
@@ -55,7 +55,7 @@ export class Shares {
   join(filter: string, options: SubscriptionOptions, reply: Reply<void>, attempts = attemptsMax): void {
     const { channel, subscriber, terms } = this.#client;
     const { queue, filter: own } = shareOf(filter)!;
-    const [pattern, grant] = [keyOf(own), grantWith(null, options)];
+    const [pattern, grant] = [keyOf(own), grantFor(options)];
     const known = this.#all.get(filter);
     if (known !== undefined) {
       known.grant = grant;

@@ -30,17 +30,17 @@ export const plainGrants: readonly Grant[] = [0, 1, 2].map((qos) => ({
 const isPlain = ({ noLocal, retainAsPublished, subscriptionId }: SubscriptionOptions): boolean =>
   !noLocal && !retainAsPublished && subscriptionId === 0;
 
-/** Adds a subscription to a grant; null: to none. */
-export function grantWith(grant: Grant | null, { qos, retainAsPublished, subscriptionId }: SubscriptionOptions): Grant {
-  if (grant === null && !retainAsPublished && subscriptionId === 0) return plainGrants[qos]!;
-  const { identifiers } = grant ?? plainGrants[0]!;
-  return {
-    qos: Math.max(qos, grant?.qos ?? 0),
-    retainAsPublished: retainAsPublished || grant?.retainAsPublished === true,
-    identifiers:
-      subscriptionId === 0 || identifiers.includes(subscriptionId) ? identifiers : [...identifiers, subscriptionId],
-  };
+/** Returns the grant of one subscription. */
+export function grantFor({ qos, retainAsPublished, subscriptionId }: SubscriptionOptions): Grant {
+  if (!retainAsPublished && subscriptionId === 0) return plainGrants[qos]!;
+  return { qos, retainAsPublished, identifiers: subscriptionId === 0 ? [] : [subscriptionId] };
 }
+
+const combinedGrant = (matching: readonly SubscriptionOptions[]): Grant => ({
+  qos: matching.reduce((highest, { qos }) => Math.max(highest, qos), 0),
+  retainAsPublished: matching.some(({ retainAsPublished }) => retainAsPublished),
+  identifiers: [...new Set(matching.map(({ subscriptionId }) => subscriptionId))].filter((id) => id !== 0),
+});
 
 export class Subscriptions {
   readonly #all = new Map<string, Subscription>();
@@ -108,13 +108,13 @@ export class Subscriptions {
 
   /** For a message that matches these patterns. Null: the client does not get it. `isOwn`: this session has published it. */
   grantOf(patterns: readonly string[], key: string, isOwn: boolean): Grant | null {
-    let grant: Grant | null = null;
+    const matching: Subscription[] = [];
     for (let i = 0; i < patterns.length; i++) {
       const one = this.#all.get(patterns[i]!);
-      if (one !== undefined && !(isOwn && one.noLocal) && !isHiddenFrom(one.routingKey, key))
-        grant = grantWith(grant, one);
+      if (one !== undefined && !(isOwn && one.noLocal) && !isHiddenFrom(one.routingKey, key)) matching.push(one);
     }
-    return grant;
+    if (matching.length === 0) return null;
+    return matching.length === 1 ? grantFor(matching[0]!) : combinedGrant(matching);
   }
 
   /**
