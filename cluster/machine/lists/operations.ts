@@ -8,7 +8,7 @@ import { bytesAt, change, decideFront, forget, pushNew, put, readsFromFront, tak
 import type { ListHost, Run } from './host.ts';
 import type { Key } from './keys.ts';
 import { carryOutOnLock, isLocked, replaceLock } from './locking.ts';
-import { carryOutOnTimeout } from './timeouts.ts';
+import { carryOutOnTimeout, clearTimeoutOf } from './timeouts.ts';
 
 /** To copy or move an element takes as long as to look at so many in a search. */
 export const elementWork = 16;
@@ -74,6 +74,7 @@ function deleteKey({ store, client }: Run, key: Key, queue: Queue | undefined): 
     change(store, queue);
     store.purge(queue);
   }
+  clearTimeoutOf(store, queue);
   client.answers.note(ListNote.number, wasLocked ? 1 : length);
 }
 

@@ -2,7 +2,7 @@
 //
 // A list's timeout ends when the list becomes empty. Nothing checks that when a message leaves, because every delivery would pay for it. Instead, the
 // timeout of an empty list is ignored, and the next new message removes it (`Queue.reopenFront`). A message that returns to the empty list, such as a
-// popped element that never reached its client, is therefore under the timeout again.
+// popped element that never reached its client, is therefore under the timeout again, unless DEL or PERSIST came first.
 //
 // Invariant: a queue with a timeout has a `frontEnd`. So it fills no reserves, and a publish that finds it empty calls `reopenFront`.
 
@@ -19,7 +19,10 @@ export function carryOutOnTimeout(run: Run, [kind, [place], milliseconds, flags]
   const { store, client, keys, queues } = run;
   const [{ answers }, key, queue] = [client, keys[place!]!, queues[place!]];
   const lock = store.lists.locks.find(key, store.now);
-  if (lock === undefined && !(queue && queue.ready + queue.reserved)) return answers.note(ListNote.empty);
+  if (lock === undefined && !(queue && queue.ready + queue.reserved)) {
+    if (kind === 'persist') clearTimeoutOf(store, queue);
+    return answers.note(ListNote.empty);
+  }
   const present = (lock?.until ?? queue!.listExpiresAt) || never;
   const origin = (flags & ExpireFlag.absolute) === 0 ? store.now : 0;
   if (kind === 'timeout') return answers.wideNumber(present === never ? 0 : Math.max(1, present - origin));
@@ -46,6 +49,11 @@ export function setTimeoutOf(store: ListHost, queue: Queue, time: number): void 
   queue.frontEnd ||= undecidedFront;
   store.fold(queue.listExpiresAt);
   store.expiry.updateDue(queue);
+}
+
+/** Also for an empty list, whose timeout would apply again to a message that returns. */
+export function clearTimeoutOf(store: ListHost, queue: Queue | undefined): void {
+  if (queue !== undefined && queue.listExpiresAt !== 0) setTimeoutOf(store, queue, never);
 }
 
 /** Empties the list like DEL if its timeout has passed. A restore in progress holds the timeout back. */

@@ -46,6 +46,19 @@ it('ends the timeout when another protocol has emptied the queue, so later publi
   expect(await client.all('TTL k', 'LRANGE k 0 -1')).toEqual([-1, ['new']]);
 });
 
+it.each(['DEL k', 'PERSIST k'])('ends the timeout with %s while the last element is on its way', async (command) => {
+  const { world, client } = await begin();
+  await client.ask('RPUSH k answer', 'EXPIRE k 30');
+  const popper = world.connect();
+  popper.stopReading();
+  popper.send('LPOP k');
+  await world.run();
+  expect(await client.ask(command)).toBe(0);
+  popper.close();
+  await world.run(10_000);
+  expect(await client.all('LLEN k', 'TTL k')).toEqual([1, -1]);
+});
+
 it('keeps the timeout for a popped element that never reached its client', async () => {
   const { world, client } = await begin();
   await client.ask('RPUSH k answer', 'EXPIRE k 30');
