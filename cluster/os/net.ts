@@ -3,11 +3,13 @@
 // State owned: sockets. This file decides nothing: no error is retried, hidden or translated.
 // Invariant: `onClose` is called exactly once per connection, and no other handler after it.
 
+import { constants } from 'node:crypto';
 import { createServer, createConnection as dial, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } from 'node:tls';
 import type { Address, CertifiedName, Connection, ListenAddress, Net, PeerProof } from '../ports.ts';
 import { alternativeNamesOf, namesOf } from './certificate.ts';
 import { CertifiedSockets } from './certified-sockets.ts';
+import { limitChainDepth } from './chain-depth.ts';
 import { paceWrites } from './paced-writes.ts';
 
 export interface NetOptions {
@@ -46,6 +48,8 @@ export interface TlsIdentity {
   readonly revoked?: readonly string[];
   /** Clients without a certificate are refused. This needs an authority. */
   readonly demandsCertificate: boolean;
+  /** The maximum number of intermediate authorities in a client's chain. Absent: OpenSSL's limit. */
+  readonly depth?: number;
   /** A longer handshake closes the connection. */
   readonly handshakeMilliseconds: number;
   /** Default: TLSv1.2. */
@@ -82,7 +86,10 @@ export function createNet(options: Partial<NetOptions> = {}): OsNet {
     if (tls !== null) {
       const secure = server as TlsServer;
       secure.setSecureContext(secureOptions(tls));
-      secure.prependListener('secureConnection', (socket) => certified.watch(socket, true));
+      secure.prependListener('secureConnection', (socket) => {
+        if (tls?.authority && tls.depth !== undefined) limitChainDepth(socket, tls.authority, tls.depth);
+        certified.watch(socket, true);
+      });
       secureServers.add(secure);
       secure.once('close', () => secureServers.delete(secure));
     }
@@ -148,11 +155,13 @@ function createServerForTls(tcp: object, tls: TlsIdentity, accept: (socket: Sock
   return server;
 }
 
-const secureOptions = ({ certificate, key, authority, revoked = [], versionMin = 'TLSv1.2' }: TlsIdentity) => ({
+const secureOptions = ({ certificate, key, authority, revoked = [], depth, versionMin = 'TLSv1.2' }: TlsIdentity) => ({
   cert: certificate,
   key,
   minVersion: versionMin,
   ...(authority === null ? {} : { ca: authority }),
+  // A resumed session has no chain to check.
+  ...(authority !== null && depth !== undefined && { secureOptions: constants.SSL_OP_NO_TICKET }),
   ...(revoked.length === 0 ? {} : { crl: [...revoked] }),
 });
 

@@ -69,6 +69,9 @@ export function readIdentityFiles(settings: Settings, keys: FileKeys): IdentityF
     : { certificates: chain ?? certificates, key: pem, authorities, revoked };
 }
 
+/** OpenSSL enforces this depth of a chain by itself. */
+const openSslDepth = 100;
+
 /** Finds all problems of these files before anything is started. */
 export function readTls(settings: Settings): TlsResult {
   if (!doorPorts(settings).some(({ port, hasTls }) => hasTls && port !== 0)) return { ok: true, identity: null };
@@ -81,6 +84,7 @@ export function readTls(settings: Settings): TlsResult {
     key,
     authority: authorities.length === 0 ? null : toPem(authorities),
     demandsCertificate: settings['tls.clients'] === 'required',
+    ...(settings['tls.clients.depth'] < openSslDepth && { depth: settings['tls.clients.depth'] }),
     handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
     versionMin: `TLSv${settings['tls.version.min']}`,
   } as const;

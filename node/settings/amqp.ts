@@ -11,6 +11,8 @@ import {
   KiB,
   list,
   MiB,
+  path,
+  secret,
   type Table,
   text,
 } from './spec.ts';
@@ -49,6 +51,13 @@ export const amqpSettings = {
     'a user name of at most 255 characters',
     'user of clients that log in without name and password (mechanism ANONYMOUS); empty: they may not, except by amqp.anonymous.guest',
   ),
+  'amqp.anonymous.password': secret(
+    '',
+    /^[^\0]{0,1024}$/,
+    'at most 1024 characters',
+    'anonymous AMQP clients log in only while their user has this password; empty: amqp.anonymous.user needs none',
+  ),
+  'amqp.anonymous.password.file': path('', 'file with amqp.anonymous.password'),
   'amqp.anonymous.guest': choice(
     'on',
     ['on', 'off'],

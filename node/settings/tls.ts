@@ -1,6 +1,6 @@
 // Settings: TLS, the same for all doors. Each door has a port of its own for it.
 
-import { choice, common, path, secret, type Table, text } from './spec.ts';
+import { choice, common, integer, path, secret, type Table, text } from './spec.ts';
 
 /** A field of a client's certificate. It may be empty only if its default is. */
 export const certificateField = (value: string, doc: string) =>
@@ -42,6 +42,12 @@ export const tlsSettings = {
       ['optional', 'required'],
       'whether AMQP, Kafka, MQTT, STOMP and Redis clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
     ),
+  ),
+  'tls.clients.depth': integer(
+    100,
+    0,
+    255,
+    "maximum number of intermediate authorities in a client's certificate chain. Below 100, TLS sessions are not resumed",
   ),
   'tls.login.name': certificateField(
     'subject',

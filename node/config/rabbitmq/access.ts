@@ -24,14 +24,28 @@ const noGuest = ['amqp.anonymous.guest', 'off'] as const;
 const anonymousUser: Rule = (value, others) => {
   const allowed = others.family('auth_mechanisms.');
   const isOff = value === 'none' || (allowed.length > 0 && !allowed.includes(anonymous));
-  const ofAmqp = isOff ? noGuest : (['amqp.anonymous.user', value] as const);
+  const password = others.value('anonymous_login_pass') ?? 'guest';
+  const ofAmqp = isOff
+    ? [noGuest]
+    : ([
+        ['amqp.anonymous.user', value],
+        ['amqp.anonymous.password', password],
+      ] as const);
   // MQTT uses this key whatever the mechanisms are.
   const isOfMqtt = value !== 'none' && others.value('mqtt.default_user') === undefined;
-  if (isOfMqtt) return { sets: [ofAmqp, ['mqtt.anonymous.user', value]] };
+  if (isOfMqtt) return { sets: [...ofAmqp, ['mqtt.anonymous.user', value]] };
   return {
     sets:
-      value === 'none' && others.given('mqtt.anonymous') === undefined ? [ofAmqp, ['mqtt.anonymous', 'off']] : [ofAmqp],
+      value === 'none' && others.given('mqtt.anonymous') === undefined
+        ? [...ofAmqp, ['mqtt.anonymous', 'off']]
+        : ofAmqp,
   };
+};
+
+const anonymousPassword: Rule = (value, others) => {
+  const ofAmqp = ['amqp.anonymous.password', value] as const;
+  const isOfMqtt = others.value('mqtt.default_pass') === undefined;
+  return { sets: isOfMqtt ? [ofAmqp, ['mqtt.anonymous.password', value]] : [ofAmqp] };
 };
 
 const mechanisms: Rule = (value, others) => {
@@ -61,8 +75,7 @@ export const accessRules: Rules = {
   'auth_cache.': ofBackend,
   'auth_mechanisms.': mechanisms,
   anonymous_login_user: anonymousUser,
-  anonymous_login_pass: (value, others) =>
-    others.value('mqtt.default_pass') === undefined ? { sets: [['mqtt.anonymous.password', value]] } : same,
+  anonymous_login_pass: anonymousPassword,
   ssl_cert_login_from: certificateField('tls.login.name', ''),
   ssl_cert_login_san_type: alternativeNameType,
   ssl_cert_login_san_index: () => same,

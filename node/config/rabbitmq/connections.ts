@@ -60,6 +60,8 @@ const clientsMust: Rule = (value, others, rest) =>
 /** Clients may use a newer version in any case, and none before 1.2. */
 const version: Rule = (_, others) => {
   const versions = others.family('ssl_options.versions.');
+  if (!versions.some((name) => name === 'tlsv1.2' || name === 'tlsv1.3'))
+    return { error: 'must include tlsv1.2 or tlsv1.3: Warren supports no earlier version of TLS' };
   return { sets: [['tls.version.min', versions.every((name) => name === 'tlsv1.3') ? '1.3' : '1.2']] };
 };
 
@@ -120,6 +122,7 @@ export const connectionRules: Rules = {
   'ssl_options.verify': (value) =>
     ['verify_peer', 'verify_none'].includes(value) ? same : { error: 'must be verify_peer or verify_none' },
   'ssl_options.fail_if_no_peer_cert': clientsMust,
+  'ssl_options.depth': to('tls.clients.depth'),
   'ssl_options.versions.': version,
   'ssl_options.crl_check': only(['false'], 'name a file with the lists in tls.crl.file'),
   'ssl_options.crl_sources.': unsupported('name a file with the revocation lists in tls.crl.file'),

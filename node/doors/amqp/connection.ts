@@ -322,7 +322,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
       const [certificate, field] = [this.#host.certificate!, this.#options.certificateName];
       return this.#logIn(nameIn(certificate, field), null, nameIn({ ...certificate, ...certificate.released }, field));
     }
-    if (mechanism === 'ANONYMOUS') return this.#logIn(this.#options.anonymousUser, null);
+    if (mechanism === 'ANONYMOUS') return this.#logIn(this.#options.anonymousUser, this.#options.anonymousPassword);
     const credentials = readCredentials(mechanism, method.response);
     if (credentials === null)
       return this.fail(new BrokerError('syntax-error', `response for mechanism ${mechanism} is not well formed`), id);

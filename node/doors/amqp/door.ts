@@ -91,6 +91,7 @@ export function amqpOptions(settings: Settings) {
     consumersPerChannelMax: settings['amqp.consumers.max'],
     connectionsMax: settings['amqp.connections.max'],
     anonymousUser: settings['amqp.anonymous.user'],
+    anonymousPassword: settings['amqp.anonymous.password'] || null,
     isAnonymousGuest: settings['amqp.anonymous.guest'] === 'on',
     failoverList: settings['amqp.failover.list'],
     linksMax: settings['amqp.links.max'],

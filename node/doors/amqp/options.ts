@@ -84,6 +84,8 @@ export interface AmqpOptions extends LinkOptions {
   readonly certificateName: string;
   /** The user of clients that log in with the mechanism ANONYMOUS; empty: they may not. */
   readonly anonymousUser: string;
+  /** The password that is checked for such clients. Null: none, or guest's first password. */
+  readonly anonymousPassword: string | null;
 }
 
 /**
@@ -121,6 +123,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   mechanisms: ['PLAIN', 'AMQPLAIN', 'EXTERNAL'],
   certificateName: 'subject',
   anonymousUser: '',
+  anonymousPassword: null,
   isAnonymousGuest: true,
   failoverList: 'auto',
   linksMax: 4096,

@@ -39,8 +39,10 @@ export function loginOf(
       'login-refused',
       `the mechanism '${name.slice(0, 20)}' is not offered (amqp.login.mechanisms)`,
     );
-  if (mechanism === 'ANONYMOUS')
-    return options.anonymousUser === '' ? guest : { user: options.anonymousUser, password: null };
+  if (mechanism === 'ANONYMOUS') {
+    const { anonymousUser: user, anonymousPassword: password } = options;
+    return user === '' ? { ...guest, password: password ?? guest.password } : { user, password };
+  }
   if (mechanism === 'EXTERNAL') return { user: nameIn(host.certificate!, options.certificateName), password: null };
   return (
     (response && readCredentials(mechanism, response)) ??

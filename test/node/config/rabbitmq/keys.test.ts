@@ -204,8 +204,10 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
     ['anonymous_login_user = none\nmqtt.allow_anonymous = true', { 'mqtt.anonymous': 'off' }],
     [
       'anonymous_login_user = a\nanonymous_login_pass = b',
-      { 'mqtt.anonymous.user': 'a', 'mqtt.anonymous.password': 'b' },
+      { 'mqtt.anonymous.user': 'a', 'mqtt.anonymous.password': 'b', 'amqp.anonymous.password': 'b' },
     ],
+    ['anonymous_login_user = a', { 'amqp.anonymous.user': 'a', 'amqp.anonymous.password': 'guest' }],
+    ['ssl_options.depth = 0', { 'tls.clients.depth': 0 }],
     ['ssl_cert_login_from = subject_alternative_name\nssl_cert_login_san_index = 1', { 'tls.login.name': 'dns:1' }],
     [
       'mqtt.ssl_cert_client_id_from = subject_alternative_name\nmqtt.ssl_cert_login_san_type = uri',
@@ -247,6 +249,7 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
     ['auth_backends.1 = ldap', /the cluster itself keeps users/],
     ['auth_backends.1.authz = rabbit_auth_backend_http', /the cluster itself keeps users/],
     ['auth_mechanisms.1 = ANONYMOUS', /must be one of PLAIN/],
+    ['ssl_options.versions.1 = tlsv1.1', /must include tlsv1.2/],
     ['ssl_options.crl_check = true', /tls.crl.file/],
     ['ssl_options.verify = verify_none\nssl_options.fail_if_no_peer_cert = true', /contradicts ssl_options.verify/],
     ['ssl_cert_login_san_type = other_name', /must be dns or email or uri/],

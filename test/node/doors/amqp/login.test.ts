@@ -38,8 +38,8 @@ describe('the mechanism ANONYMOUS', () => {
     expect(answer).toMatchObject({ kind: 'connection.close', replyCode: 503 });
   });
 
-  it('logs a client in as the user of the setting', async () => {
-    const { backend, connect } = await harness({ anonymousUser: 'visitor' });
+  it.each([null, 'secret'])('logs a client in as the user of the setting, with the password %j', async (password) => {
+    const { backend, connect } = await harness({ anonymousUser: 'visitor', anonymousPassword: password });
     const logins: unknown[] = [];
     backend.login = (user, password, _address, reply) => {
       logins.push([user, password]);
@@ -50,6 +50,6 @@ describe('the mechanism ANONYMOUS', () => {
     const [start, tune] = client.methods();
     expect(`${start?.kind === 'connection.start' && start.mechanisms}`).toBe('PLAIN AMQPLAIN ANONYMOUS');
     expect(tune?.kind).toBe('connection.tune');
-    expect(logins).toEqual([['visitor', null]]);
+    expect(logins).toEqual([['visitor', password]]);
   });
 });
