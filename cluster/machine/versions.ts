@@ -283,6 +283,8 @@ export const since = {
   conditionalLastValues: 36,
   /** Every node routes by `isEventKey`. */
   events: 36,
+  /** Bindings with `splitDotsArgument`. An earlier release would route fewer messages to them. */
+  splitDots: 36,
   /** Every node serves the certificates of SNS, and hides their parameters. */
   snsSignatures: 36,
   /** Shovels with AMQP 1.0 or `internal`, and upstreams without a host or with several hops. An earlier release would misread these fields. */

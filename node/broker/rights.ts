@@ -18,6 +18,7 @@ import { type OperationName, operations, type Right, type Thing, type ThingOf } 
 import type { KeyFilter } from '../access/principal.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Grant, Principal, SessionInfo } from './api.ts';
+import { withSplitDots } from './mqtt-imports.ts';
 import { isBridgeQueue } from './names.ts';
 
 export type Resource = 'queue' | 'exchange';
@@ -179,6 +180,13 @@ export class Rights {
     return this.#refuse(right === 'write' ? 'publish messages' : 'bind and unbind', exchange, what);
   }
 
+  /** Like `topicRefusal`, for a binding that was imported from RabbitMQ: its key has the dots of a user name or client id as word separators. */
+  importedBindingRefusal(exchange: string, key: string): BrokerError | null {
+    const rule = this.#grant === null && !isEventKey(key) ? this.#topicRule(exchange) : undefined;
+    const isAllowedThere = rule !== undefined && isAllowed(this.#expand(rule.read, withSplitDots), key);
+    return isAllowedThere ? null : this.topicRefusal('read', exchange, key);
+  }
+
   /** Events name the connections of other users, which the HTTP API also shows only to users with these tags. */
   get #seesEvents(): boolean {
     return this.#hasTag('monitoring') || this.#hasTag('administrator');
@@ -245,13 +253,13 @@ export class Rights {
     return this.#decide(`${right}\0${exchange}\0${routingKey}`, () => isAllowed(this.#expand(rule[right]), routingKey));
   }
 
-  #expand(pattern: string): string {
+  #expand(pattern: string, spell = (key: string) => key): string {
     return pattern.replace(/\{(username|vhost|client_id)\}/g, (variable, name: string) => {
       const text = { username: this.#principal.user, vhost: this.#vhost, client_id: this.#topics?.clientId }[name];
       if (text === undefined) return variable;
       if (this.#topics === undefined) return escaped(text);
       const key = this.#topics.keyOf(text);
-      return name === 'vhost' || isOneWord(key) ? escaped(key) : matchesNothing;
+      return name === 'vhost' || isOneWord(key) ? escaped(spell(key)) : matchesNothing;
     });
   }
 

@@ -15,6 +15,7 @@ import {
   type RoutingEntry,
   retainedQueue,
   type SessionCommand,
+  splitDotsArgument,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Outcome, PublishRequest, Reply } from '../api.ts';
@@ -283,7 +284,10 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     let error = rights.refusal('receive messages', 'queue', queue);
     for (const { source, routingKey: pattern, arguments: given } of metadata.bindingsTo(vhost, 'queue', queue)) {
       if (source !== broadcastExchange) continue;
-      error ??= this.readRefusal(pattern);
+      error ??=
+        given[splitDotsArgument] === true
+          ? (readRefusal(this.#session, null) ?? rights.importedBindingRefusal(source, pattern))
+          : this.readRefusal(pattern);
       subscriptions.push({ pattern, arguments: given });
     }
     return error === null ? { ok: true, value: subscriptions } : { ok: false, error };

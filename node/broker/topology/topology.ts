@@ -630,11 +630,8 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const wanted = { vhost, source, destination, routingKey, arguments: plain(args) };
   // The binding is already in the wanted state.
   if (cluster.metadata.isBound(wanted) === (kind === 'bind')) return succeed(reply);
-  // Topic permissions are checked against the pattern, and such a binding also matches other keys.
-  if (type === 'topic' && args[splitDotsArgument] === true && session.rights.readableKeys(source) !== null) {
-    const text = `a user with topic permissions for exchange '${source}' cannot bind with '${splitDotsArgument}': write each dot of the MQTT topic as / in the binding key`;
-    return fail(reply, new BrokerError('access-refused', text));
-  }
+  const unsplittable = type === 'topic' && args[splitDotsArgument] === true ? splitDotsError(session, source) : null;
+  if (unsplittable !== null) return fail(reply, unsplittable);
   const isOfTopic = kind === 'bind' && notesIn(wanted) !== null && isTopic(cluster.metadata.exchange(vhost, source));
   if (isOfTopic && binding.isSubscription !== true) {
     const text = `the argument '${snsArgument}' belongs to SNS: use its Subscribe, or bind without it`;
@@ -724,4 +721,15 @@ function missingEnd(session: SessionContext, { source, destination }: Binding): 
     if (queue instanceof BrokerError) return queue;
   } else if (metadata.exchange(vhost, destination.name) === undefined) return noExchange(vhost, destination.name);
   return metadata.exchange(vhost, source) === undefined ? noExchange(vhost, source) : null;
+}
+
+/** Returns why the session cannot bind to this topic exchange with `splitDotsArgument`, or null. */
+function splitDotsError({ broker, rights }: SessionContext, source: string): BrokerError | null {
+  const { metadata } = broker.cluster;
+  if (!isInForce('splitDots', metadata.machineVersion))
+    return new BrokerError('precondition-failed', notYetInForce('splitDots', `'${splitDotsArgument}'`, metadata));
+  // Topic permissions are checked against the pattern, and such a binding also matches other keys.
+  if (rights.readableKeys(source) === null) return null;
+  const text = `a user with topic permissions for exchange '${source}' cannot bind with '${splitDotsArgument}': write each dot of the MQTT topic as / in the binding key`;
+  return new BrokerError('access-refused', text);
 }

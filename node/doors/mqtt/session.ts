@@ -35,9 +35,16 @@ const endedMilliseconds = 1;
 const leasesAhead = 64;
 
 const isSame = (one: SubscriptionOptions, other: SubscriptionOptions): boolean =>
-  JSON.stringify(argumentsOf(one)) === JSON.stringify(argumentsOf(other));
+  one.qos === other.qos &&
+  one.noLocal === other.noLocal &&
+  one.retainAsPublished === other.retainAsPublished &&
+  one.subscriptionId === other.subscriptionId;
 
-const precedenceOf = ({ qos, splitsDots }: SubscriptionOptions): number => (splitsDots ? qos - 3 : qos);
+/** The options that a client has chosen here replace imported ones, and a higher QoS replaces a lower one. */
+function precedenceOf(one: LastingSubscription): number {
+  const { qos, splitsDots } = optionsOf(one.arguments);
+  return splitsDots ? qos - 3 : qos;
+}
 
 export class Session {
   readonly deliveries: Deliveries;
@@ -49,6 +56,8 @@ export class Session {
   readonly #client: Client;
   #shares: Shares | null = null;
   #isNew = false;
+  /** A pattern may have two bindings, after an interrupted change of its options. */
+  #hasOutdatedBindings = false;
 
   constructor(client: Client) {
     this.#client = client;
@@ -178,16 +187,14 @@ export class Session {
 
   #follow(bound: readonly LastingSubscription[], done: () => void): void {
     const shared = new Map<string, SubscriptionOptions>();
-    for (const { pattern, arguments: given } of bound) {
+    for (const { pattern, arguments: given } of bound.toSorted((a, b) => precedenceOf(a) - precedenceOf(b))) {
       const [options, filter] = [optionsOf(given), filterOf(pattern)];
-      // A pattern has two bindings after an interrupted change of its options, or after a repeated import.
-      const other = this.subscriptions.get(pattern);
-      if (other !== undefined && precedenceOf(options) < precedenceOf(other)) continue;
-      if (!filter.startsWith(sharePrefix)) this.subscriptions.set(pattern, options);
+      if (!filter.startsWith(sharePrefix)) this.#set(pattern, options);
       else if (filterRefusal(filter, Number.POSITIVE_INFINITY) === null)
         shared.set(filter, { ...options, qos: Math.min(1, options.qos) });
     }
     const patterns = [...new Set(bound.map(({ pattern }) => pattern))];
+    this.#hasOutdatedBindings = patterns.length < bound.length;
     const resume = () => this.deliveries.resumeRetained(patterns, () => void (this.#client.isAlive && done()));
     forAll([...shared], ([filter, options], next) => this.#memberships.join(filter, options, this.#then(next)), resume);
   }
@@ -216,10 +223,19 @@ export class Session {
   #has(filter: string): boolean {
     const pattern = keyOf(filter);
     return (
-      this.subscriptions.get(pattern) !== undefined ||
-      this.subscriptions.get(withSplitDots(pattern))?.splitsDots === true ||
-      this.#shares?.has(filter) === true
+      this.subscriptions.get(pattern) !== undefined || this.#isImported(pattern) || this.#shares?.has(filter) === true
     );
+  }
+
+  #isImported(pattern: string): boolean {
+    return this.subscriptions.get(withSplitDots(pattern))?.splitsDots === true;
+  }
+
+  /** A subscription that was imported from RabbitMQ takes the new options, and keeps matching as it did there. */
+  #set(pattern: string, options: SubscriptionOptions): void {
+    const isImported = this.#isImported(pattern);
+    this.subscriptions.set(pattern, options);
+    if (isImported) this.subscriptions.set(withSplitDots(pattern), { ...options, splitsDots: true });
   }
 
   /** Forgets the subscriptions that were imported from RabbitMQ for these patterns. Returns a test for their bindings. */
@@ -283,10 +299,9 @@ export class Session {
     };
     const read = () => this.deliveries.readRetained(toRead, answer);
     const unbindReplaced = () => {
-      const isImported = this.#dropImported(replaced.keys());
-      const isChanged = (one: LastingSubscription) =>
-        replaced.has(one.pattern) && !isSame(optionsOf(one.arguments), replaced.get(one.pattern)!);
-      this.#unbind((one) => isChanged(one) || isImported(one), read);
+      const isChanged = ({ pattern, arguments: given }: LastingSubscription) =>
+        replaced.has(pattern) && !optionsOf(given).splitsDots && !isSame(optionsOf(given), replaced.get(pattern)!);
+      this.#unbind(isChanged, read);
     };
     this.deliveries.hold();
     const add = () =>
@@ -295,11 +310,13 @@ export class Session {
         ([filter, places], next) => {
           const [at, isNew] = [places.at(-1)!, !this.#has(filter)];
           const { retainHandling } = filters[at]!;
+          const before = this.subscriptions.get(keyOf(filter));
+          const isRepeated = before !== undefined && isSame(before, granted[at]!) && !this.#hasOutdatedBindings;
           const isRead = retainHandling === RetainHandling.always || (retainHandling === RetainHandling.ifNew && isNew);
           this.#add(filter, granted[at]!, (outcome) => {
             if (!outcome.ok && !isRefusal(outcome.error)) return this.#client.fail(outcome.error);
             if (!outcome.ok) refuse(outcome.error, places);
-            if (outcome.ok && !isNew) replaced.set(keyOf(filter), granted[at]!);
+            if (outcome.ok && !isNew && !isRepeated) replaced.set(keyOf(filter), granted[at]!);
             if (outcome.ok && isRead && shareOf(filter) === null) toRead.push(keyOf(filter));
             next();
           });
@@ -339,11 +356,14 @@ export class Session {
             ),
         );
       });
-    const before = this.subscriptions.get(pattern);
+    const imported = withSplitDots(pattern);
+    const [before, importedBefore] = [this.subscriptions.get(pattern), this.subscriptions.get(imported)];
+    if (before?.splitsDots && isSame(before, options)) return reply({ ok: true, value: undefined });
     // A broadcast can come before the reply.
-    this.subscriptions.set(pattern, options);
+    this.#set(pattern, options);
     const added: Reply<void> = (outcome) => {
       if (!outcome.ok) this.subscriptions.set(pattern, before);
+      if (!outcome.ok && importedBefore?.splitsDots) this.subscriptions.set(imported, importedBefore);
       if (this.#client.isAlive) reply(outcome);
     };
     if (this.isClean) this.#client.subscriber.subscribe(pattern, added);

@@ -111,7 +111,9 @@ export class Subscriptions {
     const matching: Subscription[] = [];
     for (let i = 0; i < patterns.length; i++) {
       const one = this.#all.get(patterns[i]!);
-      if (one !== undefined && !(isOwn && one.noLocal) && !isHiddenFrom(one.routingKey, key)) matching.push(one);
+      if (one === undefined || (isOwn && one.noLocal)) continue;
+      // RabbitMQ also matches topics that begin with `$` against wildcards.
+      if (one.splitsDots || !isHiddenFrom(one.routingKey, key)) matching.push(one);
     }
     if (matching.length === 0) return null;
     return matching.length === 1 ? grantFor(matching[0]!) : combinedGrant(matching);

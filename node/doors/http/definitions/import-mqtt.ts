@@ -1,5 +1,6 @@
 // The MQTT part of an import: translates RabbitMQ's sessions, and finds the other bindings whose MQTT messages have a different routing key in Warren.
 
+import { isInForce, type MetadataView, notYetInForce, splitDotsArgument } from '../../../../cluster/index.ts';
 import {
   bindsSession,
   importedBindingOf,
@@ -8,6 +9,7 @@ import {
   sparkplugKeyOf,
 } from '../../../broker/mqtt-imports.ts';
 import { subscribersExchange } from '../../../broker/names.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Given } from '../api/declarations.ts';
 import type { TenantPlan } from './import-tenants.ts';
 
@@ -21,6 +23,11 @@ export class MqttPlan {
   /** Bindings of `amq.topic` whose key may stand for an MQTT topic with a dot. */
   readonly #ambiguous: string[] = [];
   readonly #sparkplug: string[] = [];
+  readonly #metadata: MetadataView;
+
+  constructor(metadata: MetadataView) {
+    this.#metadata = metadata;
+  }
 
   /** Returns true if the queue is read later, as one of `qos0Queues`. */
   defers(item: Given, what: string): boolean {
@@ -35,7 +42,10 @@ export class MqttPlan {
     const isFromWarren = exporter === 'Warren';
     if (bindsSession(item)) {
       this.#hasSessions ||= !isFromWarren;
-      return [importedBindingOf(item, isFromWarren)];
+      const binding = importedBindingOf(item, isFromWarren);
+      if (splitDotsArgument in Object(binding.arguments) && !isInForce('splitDots', this.#metadata.machineVersion))
+        throw badRequest(notYetInForce('splitDots', "importing RabbitMQ's MQTT sessions", this.#metadata));
+      return [binding];
     }
     const { source, destination, routing_key: key } = item;
     if (isFromWarren || source !== subscribersExchange || typeof key !== 'string') return [item];
@@ -43,8 +53,8 @@ export class MqttPlan {
     const label = `'${key}' to '${destination}' in vhost '${vhost}'`;
     const own = sparkplugKeyOf(key);
     if (own !== key) this.#sparkplug.push(label);
-    // A dot within a level became a separator between two words, and `#` matches either form.
-    if (/(^|\.)[^#.]+\.[^#.]/.test(own)) this.#ambiguous.push(label);
+    // Each dot of the key may be a dot in a topic, and `*` now also matches a level that has dots.
+    if (/[.*]/.test(own)) this.#ambiguous.push(label);
     // AMQP publishers still use the original key.
     return own === key ? [item] : [item, { ...item, routing_key: own }];
   }
@@ -55,9 +65,11 @@ export class MqttPlan {
       warnings.push(
         `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. A second binding with that prefix was added for each of these bindings of amq.topic: ${named(this.#sparkplug)}`,
       );
-    if (this.#ambiguous.length > 0 && (this.#isFromRabbit || this.#hasSessions))
+    const bindings =
+      this.#ambiguous.length > 0 ? `, and as / in these bindings of amq.topic: ${named(this.#ambiguous)}` : '';
+    if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
-        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If MQTT clients publish to topics with dots, write those dots as / in topic permissions and in these bindings of amq.topic: ${named(this.#ambiguous)}`,
+        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write those dots as [./] in topic permissions, as / in the routing keys of AMQP publishers${bindings}`,
       );
     return warnings;
   }

@@ -141,7 +141,7 @@ export class ImportPlan {
   readonly #metadata: MetadataView;
   readonly #tenants: TenantPlan;
   readonly #topics: TopicPlan;
-  readonly #mqtt = new MqttPlan();
+  readonly #mqtt: MqttPlan;
   /** Exchanges that the definitions bind a partition to, by vhost and name. */
   readonly #assembled = new Set<string>();
   /** The bindings that are taken, as the definitions have them. */
@@ -162,6 +162,7 @@ export class ImportPlan {
     this.#context = context;
     this.#metadata = context.admin.metadata;
     this.#vhost = vhost;
+    this.#mqtt = new MqttPlan(this.#metadata);
     this.partitions = new PartitionPlan(this.#metadata);
     this.#topics = new TopicPlan(this.#metadata, context.options);
     this.#tenants = new TenantPlan(this.#metadata, context.options, vhost, (problem) => this.unsupported.push(problem));

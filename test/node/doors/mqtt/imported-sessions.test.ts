@@ -52,14 +52,44 @@ it('keeps the options of MQTT 5', async () => {
   expect(device.messages).toMatchObject([{ topic: 'a.b/c', retain: true, properties: { subscriptionIdentifier: 7 } }]);
 });
 
-it('replaces or removes an imported subscription when its client names the filter', async () => {
-  const world = await imported([0, 'a.b.c'], [1, 'plain.key'], [1, 'x.y.z'], [1, 'other']);
-  const device = await world.connect(1, session);
-  await device.subscribe(['a.b/c', 'plain/key']);
+it('keeps matching when its client repeats the filter, takes the new options, and ends when the client unsubscribes', async () => {
+  const world = await imported([0, 'a.b.c'], [1, 'plain.key'], [1, 'x.y.z']);
+  let device = await world.connect(1, session);
+  await device.subscribe(['a.b/c', 'plain/key', 'x/y.z']);
   await device.unsubscribe('x/y.z');
-  expect(keysOf(world).sort()).toEqual(['a/b.c', 'other', 'plain.key']);
-  for (const topic of ['a.b/c', 'a/b/c', 'plain/key', 'plain.key', 'x/y.z']) device.publish(topic, 'x');
-  expect(await device.heard()).toEqual(['a.b/c x q1', 'plain/key x q1']);
+  expect(keysOf(world).sort()).toEqual(['a.b.c', 'a/b.c', 'plain.key']);
+  for (let round = 0; round < 2; round++) {
+    for (const topic of ['a.b/c', 'a/b/c', 'plain.key', 'x/y.z']) device.publish(topic, 'x');
+    expect(await device.heard()).toEqual(['a.b/c x q1', 'a/b/c x q1', 'plain.key x q1']);
+    device.close();
+    device = await world.connect(1, session);
+  }
+});
+
+it('delivers topics that begin with $ to an imported wildcard, as RabbitMQ does', async () => {
+  const world = await imported([1, '#']);
+  const sender = await world.connect();
+  sender.publish('$aws/things/a', 'waiting');
+  await world.run();
+  const device = await world.connect(1, session);
+  await device.subscribe('#', 2);
+  sender.publish('$aws/things/a', 'later');
+  expect(await device.heard()).toEqual(['$aws/things/a waiting q1', '$aws/things/a later q1']);
+});
+
+it.each([
+  ['users.john.doe.#', 0],
+  ['users.john.#', 5],
+])("checks the imported key %s with RabbitMQ's spelling of the user name", async (key, returnCode) => {
+  const world = await imported([1, key]);
+  const user = { user: 'john.doe', vhost: '/' };
+  await world.change({ kind: 'setUser', name: user.user, password: null, tags: [] });
+  await world.change({ kind: 'setPermission', ...user, configure: '.*', write: '.*', read: '.*' });
+  const read = '^users\\.{username}\\.';
+  await world.change({ kind: 'setTopicPermission', ...user, exchange: 'amq.topic', write: '', read });
+  const device = await world.connect(1, { ...session, username: user.user, password: Buffer.from(user.user) });
+  expect(device.connack?.code).toBe(returnCode);
+  if (returnCode === 0) expect(await device.subscribe(['users/john.doe/#', 'users/john/doe/x'])).toEqual([1, 0x80]);
 });
 
 it('lets no user with topic permissions widen a binding in that way', async () => {

@@ -1,6 +1,7 @@
 // Imports of RabbitMQ's MQTT sessions, and of the other definitions that concern MQTT clients.
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { machineVersions, since } from '../../../../../cluster/machine/versions.ts';
 import { withImportedSessions } from '../../../../../node/migration/definitions.ts';
 import { HttpWorld } from '../../../../support/http-world.ts';
 
@@ -53,8 +54,23 @@ test("RabbitMQ's two queues of a session become one, and a repeated import chang
   expect((await world.ask('GET', `../../queues/%2F/${qos0}`)).status).toBe(404);
 });
 
+test('sessions are rejected while a node of an earlier release would not route to them', async () => {
+  const [shard, metadata] = [machineVersions.shard, machineVersions.metadata].map((all) =>
+    all.slice(0, since.splitDots - 1),
+  );
+  const older = await HttpWorld.start(1, 3, {}, 5, { shard, metadata } as typeof machineVersions);
+  const name = 'mqtt-subscription-aqos1';
+  const file = { ...rabbitMq, queues: [queueOf(name)], bindings: [bindingOf(name, 'a.b')] };
+  const early = { status: 400, body: { reason: expect.stringContaining('once every node runs this release') } };
+  expect(await older.ask('POST', '../../definitions', file)).toMatchObject(early);
+  expect((await older.ask('PUT', name, { durable: true })).status).toBe(201);
+  const binding = { routing_key: 'a.b', arguments: { 'x-mqtt-split-dots': true } };
+  expect(await older.ask('POST', `../../bindings/%2F/e/amq.topic/q/${name}`, binding)).toMatchObject(early);
+  await older.close();
+});
+
 test('a Sparkplug binding keeps matching, and the import names the bindings that a dot in a topic would break', async () => {
-  const keys = ['spBv1.0.#', 'spBv1___0.#', 'hosts.10.0.0.1.#', 'hosts.#', '#.alarm'];
+  const keys = ['spBv1.0.#', 'spBv1___0.#', 'hosts.10.0.0.1.#', 'hosts.#', '#.json', '#', 'alarm'];
   const { body } = await importFile({
     ...rabbitMq,
     queues: [queueOf('scada')],
@@ -63,7 +79,7 @@ test('a Sparkplug binding keeps matching, and the import names the bindings that
   expect(Object.keys(await bindingsTo('scada')).sort()).toEqual([...keys, 'spBv1/0.#'].sort());
   expect(body.warnings).toEqual([
     expect.stringContaining("'spBv1___0.#' to 'scada'"),
-    expect.stringMatching(/amq.topic: 'hosts.10.0.0.1.#' to 'scada' in vhost '\/'$/),
+    expect.stringMatching(/'hosts.10.0.0.1.#' to .*, 'hosts.#' to .*, '#.json' to 'scada' in vhost '\/'$/),
   ]);
 });
 
