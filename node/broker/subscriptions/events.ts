@@ -1,9 +1,9 @@
-// Publishes the broker's events, such as an MQTT client's connect, to `amq.topic`. Nothing confirms an event: it is dropped if a quorum or disk space is missing.
+// Publishes the broker's events, such as an MQTT client's connect, to `amq.topic`. Events wait in memory while a quorum or disk space is missing.
 //
 // Clean sessions are not in the metadata, so a process must ask the hubs whether anybody wants events. It asks after an event has happened, and so sees
 // every subscription that was acknowledged before. Without subscribers, a storm of connects costs a few requests per second, and no messages.
 //
-// State owned: for each virtual host, the events that wait for an answer, and whether the last answer was positive.
+// State owned: for each virtual host, the events that wait for an answer, and whether the last answer was positive; the events that wait for their shard.
 
 import { broadcastExchange, isInForce, type NewMessage, type Route } from '../../../cluster/index.ts';
 import { encodeProperties } from '../../message/fields.ts';
@@ -16,6 +16,9 @@ import { type Broadcasts, processesOf } from './broadcasts.ts';
 const question = 'hubs that want events';
 const pauseMilliseconds = 100;
 const wantedMilliseconds = 10_000;
+/** Further events are dropped. Each has less than 1 KiB. */
+const blockedMax = 50_000;
+const eventsPerTurn = 2_000;
 const properties = encodeProperties({ deliveryMode: 2, contentType: 'application/json' });
 const noHeaders = () => ({});
 
@@ -24,10 +27,19 @@ interface Audience {
   isWanted: boolean;
 }
 
+interface Blocked {
+  readonly way: 'publish' | 'broadcast';
+  readonly queues: Route['shards'][number]['queues'];
+  readonly event: BrokerEvent;
+}
+
 export class Events {
   readonly #broker: BrokerContext;
   readonly #broadcasts: Broadcasts;
   readonly #audiences = new Map<string, Audience>();
+  /** By shard, in their order. */
+  readonly #blocked = new Map<number, Blocked[]>();
+  #blockedCount = 0;
 
   constructor(broker: BrokerContext, broadcasts: Broadcasts) {
     this.#broker = broker;
@@ -79,14 +91,29 @@ export class Events {
     this.#audiences.delete(vhost);
   }
 
-  #send(way: 'publish' | 'broadcast', targets: Route['shards'], event: BrokerEvent): void {
-    const { cluster } = this.#broker;
-    if (targets.length === 0 || cluster.alarm !== null || !cluster.isReady) return;
-    const message = messageOf(event, cluster.metadata.machineVersion);
+  #send(way: Blocked['way'], targets: Route['shards'], event: BrokerEvent): void {
     for (const { shard, queues } of targets) {
-      const pipe = cluster.pipe(shard);
-      if (!pipe.isStalled && !pipe.isFull) pipe[way](this, queues, message, null, 0);
+      const waiting = this.#blocked.get(shard);
+      if (waiting !== undefined && this.#blockedCount >= blockedMax) continue;
+      this.#blockedCount++;
+      if (waiting === undefined) this.#flush(shard, [{ way, queues, event }]);
+      else waiting.push({ way, queues, event });
     }
+  }
+
+  #flush(shard: number, waiting: Blocked[]): void {
+    const { cluster, clock } = this.#broker;
+    const pipe = cluster.isReady && cluster.alarm === null ? cluster.pipe(shard) : null;
+    let sent = 0;
+    for (; pipe?.isStalled === false && !pipe.isFull && sent < Math.min(waiting.length, eventsPerTurn); sent++) {
+      const { way, queues, event } = waiting[sent]!;
+      pipe[way](this, queues, messageOf(event, cluster.metadata.machineVersion), null, 0);
+    }
+    waiting.splice(0, sent);
+    this.#blockedCount -= sent;
+    if (waiting.length === 0) return void this.#blocked.delete(shard);
+    this.#blocked.set(shard, waiting);
+    clock.after(pauseMilliseconds, () => this.#flush(shard, waiting));
   }
 }
 

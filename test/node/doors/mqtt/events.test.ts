@@ -57,6 +57,25 @@ it('wait for a persistent session, and reach no filter or binding with a wildcar
   expect(eventsOf(watcher).map(({ reason }) => reason)).toEqual([undefined, 'tcp_closed']);
 });
 
+it('wait during a disk alarm, and keep their order', async () => {
+  const mib = 2 ** 20;
+  const limits = { disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } };
+  const world = await MqttWorld.start({ nodes: 1, limits });
+  const watchers = [await world.connect(), await world.connect(1, { clientId: 'watcher', clean: false })];
+  for (const watcher of watchers) await watcher.subscribe('$SYS/brokers/+/clients/device/+');
+  const { disk, cluster } = world.cluster.node(1);
+  disk.put('filler', Buffer.alloc(40 * mib));
+  disk.capacity = disk.usedBytes() + 2 * mib;
+  await world.until(() => cluster.alarm !== null);
+  (await world.connect(1, { clientId: 'device' })).close();
+  await world.run(500);
+  disk.capacity += 100 * mib;
+  await world.until(() => cluster.alarm === null);
+  await world.run(500);
+  for (const watcher of watchers)
+    expect(eventsOf(watcher).map(({ reason }) => reason)).toEqual([undefined, 'tcp_closed']);
+});
+
 it('cost no messages while nobody subscribes to them', async () => {
   const world = await MqttWorld.start({ nodes: 1 });
   await (await world.connect()).subscribe('#');
