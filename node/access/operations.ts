@@ -659,7 +659,14 @@ export const operations = {
   }),
   'bring messages over from RabbitMQ': change({
     who: 'administrator',
-    requests: { messages: ['POST queues/:vhost/:queue/restore', 'POST mqtt-retained/:vhost/import'], cli: ['migrate'] },
+    requests: {
+      messages: [
+        'POST queues/:vhost/:queue/restore',
+        'GET mqtt-retained/:vhost/import',
+        'POST mqtt-retained/:vhost/import',
+      ],
+      cli: ['migrate'],
+    },
   }),
 } as const satisfies Readonly<Record<string, Operation>>;
 

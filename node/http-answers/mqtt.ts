@@ -29,3 +29,8 @@ export const MqttSession = v.object({
   }),
 });
 export type MqttSession = Shape<typeof MqttSession>;
+
+export const ImportedRetained = v.object({
+  payload: about(text, 'in base64; empty if the topic has no imported message'),
+});
+export type ImportedRetained = Shape<typeof ImportedRetained>;

@@ -199,6 +199,7 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
   [/\/receive$/, () => ({}), () => ({ body: { count: 1, encoding: 'raw' } })],
   [/\/(ack|nack|extend)$/, withHandles],
   [/\/restore$/, () => ({ query: { batch: `${++made}` }, body: moved({ headers: { a: 1 }, expiration: '600000' }) })],
+  [/^GET .*mqtt-retained/, () => ({ query: { topic: 'a/b' } })],
   [/mqtt-retained/, () => ({ body: { topic: 'a/b', payload: 'AQ==', user_properties: [['a', 'b']] } })],
   // With `isAlone` it begins no restore, which would pause the bridges.
   [/^PUT .*restore\/run$/, () => ({ body: { backup: 'known', began: 1, isAlone: true } })],

@@ -187,6 +187,32 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     expect(found['küche/v1.2/temp']!.properties).toMatchObject(properties);
     expect(found['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeLessThan(1_000);
     expect(got).toEqual([]);
+
+    await retain(listener, 'changes', '');
+    expect((await migrate('--once', '--retained-topics', file).ended).code).toBe(0);
+    expect(Object.keys(await retainedHere())).not.toContain('changes');
+    await askApi(cluster().nodes[0]!.http, 'DELETE', 'queues/%2F/amq.retained/contents');
+    expect((await migrate('--once', '--retained-topics', file).ended).code).toBe(0);
+    expect(Object.keys(await retainedHere())).toContain('changes');
+  }, 240_000);
+
+  test('follows the subscriptions of a device until it has moved, also over several runs', async () => {
+    const change = async (url: string, clientId: string, added: string[], removed: string[] = []) => {
+      const { client } = await connect(url, { clientId, clean: false, protocolVersion: 4 });
+      if (added.length > 0) await client.subscribeAsync(added, { qos: 1 });
+      if (removed.length > 0) await client.unsubscribeAsync(removed);
+      await client.endAsync();
+    };
+    const filtersOf = async (clientId: string) => {
+      const { value } = await askApi(cluster().nodes[0]!.http, 'GET', `mqtt-sessions/%2F/${clientId}`);
+      return (value.subscriptions as { filter: string }[]).map(({ filter }) => filter).sort();
+    };
+    for (const clientId of ['moved', 'stays']) await change(there(), clientId, ['a/#', 'b/#']);
+    expect((await migrate('--once', '--leave-retained').ended).code).toBe(0);
+    await change(here(), 'moved', ['c/#'], ['a/#']);
+    await change(there(), 'stays', ['c/#'], ['a/#']);
+    expect((await migrate('--once', '--leave-retained').ended).code).toBe(0);
+    for (const clientId of ['moved', 'stays']) expect(await filtersOf(clientId)).toEqual(['b/#', 'c/#']);
   }, 240_000);
 
   test('is checked without a Warren cluster, and stays unchanged', async () => {
@@ -207,7 +233,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     );
     const { moves, differences, blocked } = JSON.parse(stdout);
     expect([code, blocked]).toMatchObject([1, [{ what: expect.stringContaining("vhost 'closed' cannot be read") }]]);
-    expect(moves).toContain(`queues: ${deviceCount}`);
+    expect(moves).toContain(`queues: ${deviceCount + 2}`);
     expect(JSON.stringify(differences)).toMatch(/Set mqtt.port.*--retained-topics/);
     expect(await askApi(http, 'GET', 'definitions')).toEqual(before);
   }, 120_000);

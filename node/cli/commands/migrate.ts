@@ -21,7 +21,7 @@ import {
   withoutVanished,
   withRivalsPaused,
 } from '../../migration/definitions.ts';
-import { hasExpiry, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
+import { hasExpiry, isMqttSession, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient, usageError } from '../errors.ts';
@@ -32,6 +32,7 @@ import { withoutEndangering } from '../migrate/policies.ts';
 import { QueueMoves } from '../migrate/queue-moves.ts';
 import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
 import { RetainedCopies } from '../migrate/retained.ts';
+import { compareSessions } from '../migrate/sessions.ts';
 import { MigrateTarget } from '../migrate/target.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
@@ -281,8 +282,14 @@ class Migration {
       const queues = (missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[];
       await this.#target.watchQueues(queues);
       for (const warning of warningsOf(there, here, vhost)) this.#noteOnce(warning);
+      const sessions = await compareSessions(
+        this.#options.isWarren ? [] : queues.filter(isMqttSession),
+        there,
+        here,
+        this.#target.recordOf,
+      );
       const missingBut = (known: Definitions) =>
-        missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
+        missingDefinitions(missingDefinitions(sessions.wanted, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
       if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
         const safe = await withoutEndangering(withRivalsPaused(missing), this.#here, this.#target, this.#noteOnce);
@@ -291,6 +298,8 @@ class Migration {
         else printImported(taken, printer);
         await this.#target.watchQueues(queues);
       }
+      for (const binding of sessions.ended) await this.#target.unbind(binding);
+      await sessions.record();
       this.#imported = there;
       this.#importedAt = performance.now();
     };
@@ -396,7 +405,7 @@ const readDefinitions = (api: Api) => api.read<Definitions>('/api/definitions');
 async function readWithVolatile(here: Api): Promise<Definitions> {
   const definitions = { ...(await readDefinitions(here)) };
   const columns =
-    'vhost,name,type,durable,auto_delete,internal,exclusive,arguments,source,destination,destination_type,routing_key';
+    'vhost,name,type,durable,auto_delete,internal,exclusive,arguments,source,destination,destination_type,routing_key,properties_key';
   for (const section of ['queues', 'exchanges', 'bindings']) {
     const rows = await here.read<readonly { readonly exclusive?: boolean }[]>(pathOf(section), { columns });
     definitions[section] = [...rows.filter(({ exclusive }) => !exclusive), ...(definitions[section] as object[])];

@@ -11,8 +11,9 @@ export const otherFlags: Flags = {
     about: 'where it listens for AMQP, if not at the same host; amqps://HOST:PORT: with TLS',
   },
   'from-mqtt': {
-    value: 'HOST:PORT',
-    about: 'its MQTT address, if that is on another host; mqtts://HOST:PORT: with TLS',
+    value: 'ADDRESSES',
+    about:
+      'its MQTT address as HOST:PORT or mqtts://HOST:PORT, if that is on another host; one for each node of --from-nodes',
   },
   'retained-topics': {
     value: 'FILE',

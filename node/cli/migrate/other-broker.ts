@@ -47,10 +47,15 @@ export async function openOther(
     );
   if (targetId !== undefined && targetId === source.clusterId)
     throw usageError(`${api.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
-  const place = listenerOf('amqp', overview, api, given);
+  const place = listenerOf('amqp', overview, api, given.text('from-amqp'));
   if (place === null)
     throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
   const nodes = (given.text('from-nodes')?.split(',') ?? []).map((one) => api.at(readAddress(one, '--from-nodes')));
+  const mqttCount = given.text('from-mqtt')?.split(',').length;
+  if (mqttCount !== undefined && mqttCount !== Math.max(1, nodes.length))
+    throw usageError(
+      '--from-mqtt needs one address for each node of --from-nodes, because each node has its own retained messages',
+    );
   return {
     api,
     nodes,
@@ -61,14 +66,13 @@ export async function openOther(
 
 type Listener = Pick<SourceAddress, 'host' | 'port' | 'isSecure'>;
 
-/** Returns the address that `--from-amqp` or `--from-mqtt` names, or else that of the answering node. Null: the broker has no such listener. */
+/** Returns the address that the user has `named`, or else that of the answering node. Null: the broker has no such listener. */
 function listenerOf(
   protocol: 'amqp' | 'mqtt',
   { node, listeners: all = [] }: Overview,
   api: Api,
-  given: Given,
+  named: string | undefined,
 ): Listener | null {
-  const named = given.text(`from-${protocol}`);
   if (named !== undefined) return readListener(protocol, named);
   // Other nodes may have other ports.
   const listeners = [...all.filter((listener) => listener.node === node), ...all];
@@ -79,10 +83,17 @@ function listenerOf(
   return port === undefined ? null : { host: api.address.host, port, isSecure };
 }
 
-/** Returns the MQTT address of a node, or null if it has none. `amqp` provides the login. */
-export async function mqttAddressOf(api: Api, given: Given, amqp: SourceAddress): Promise<SourceAddress | null> {
-  const listener = listenerOf('mqtt', await api.read<Overview>('/api/overview'), api, given);
-  return listener && { ...amqp, ...listener };
+/** Returns the MQTT addresses of those nodes that have one. `amqp` provides the login. */
+export async function mqttAddressesOf(
+  nodes: readonly Api[],
+  given: Given,
+  amqp: SourceAddress,
+): Promise<SourceAddress[]> {
+  const named = given.text('from-mqtt')?.split(',');
+  const listeners = await Promise.all(
+    nodes.map(async (api, at) => listenerOf('mqtt', await api.read<Overview>('/api/overview'), api, named?.[at])),
+  );
+  return listeners.filter((listener) => listener !== null).map((listener) => ({ ...amqp, ...listener }));
 }
 
 /** Only Warren has this route, so the fields are missing for another broker. */

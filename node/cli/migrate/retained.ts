@@ -1,6 +1,6 @@
 // Copies RabbitMQ's retained MQTT messages. Each RabbitMQ node has its own, so every node is read.
 //
-// State owned: the topics seen so far, and a hash of each copied message.
+// State owned: the topics seen so far.
 
 import { hash } from 'node:crypto';
 import { decodeText } from '../../base/text.ts';
@@ -12,7 +12,7 @@ import type { Given } from '../command.ts';
 import { usageError } from '../errors.ts';
 import { countOf } from '../format.ts';
 import { readFile } from '../secret.ts';
-import { mqttAddressOf } from './other-broker.ts';
+import { mqttAddressesOf } from './other-broker.ts';
 import { nodesLeftOut } from './queue-survey.ts';
 import type { MigrateTarget } from './target.ts';
 
@@ -37,8 +37,6 @@ export class RetainedCopies {
   readonly #options: RetainedOptions;
   /** A clean session takes its bindings with it when its client moves, so they are remembered. */
   readonly #bindings = new Map<string, Binding>();
-  /** A message that has not changed is not copied again, because a client may have deleted it here. */
-  readonly #copied = new Map<string, string>();
 
   constructor(options: RetainedOptions) {
     this.#options = options;
@@ -48,10 +46,7 @@ export class RetainedCopies {
   /** Returns a line for each reason why messages may be missing. The list of topics is read again, so the user can update it. */
   async copy(): Promise<string[]> {
     const { given, there, nodes, address, note } = this.#options;
-    const addresses = await Promise.all(
-      (nodes.length > 0 ? nodes : [there]).map((api) => mqttAddressOf(api, given, address)),
-    );
-    const sources = addresses.filter((one) => one !== null);
+    const sources = await mqttAddressesOf(nodes.length > 0 ? nodes : [there], given, address);
     if (sources.length === 0) return [];
     const listed = this.#readList();
     const left = listed === null ? [unlistedTopics] : [];
@@ -91,39 +86,42 @@ export class RetainedCopies {
     return topics;
   }
 
-  /** The first node that has a message for a topic provides it. Returns the number of copies, and adds rejected messages to `left`. */
+  /** The first node that has a message for a topic provides it. Returns the number of copies, and adds problems to `left`. */
   async #copyVhost(
     sources: readonly SourceAddress[],
     vhost: string,
-    all: readonly string[],
+    topics: readonly string[],
     left: string[],
   ): Promise<number> {
-    const { clientId, signal } = this.#options;
-    let [topics, count] = [all, 0];
-    for (const source of sources) {
-      const isLast = source === sources.at(-1);
-      const missing: string[] = [];
-      for await (const messages of readRetained(source, vhost, clientId, topics, signal)) {
-        const copies = messages.map(async (message) => {
-          if (message.payload === '' && !isLast) return void missing.push(message.topic);
-          const isStored = await this.#store(vhost, message).catch((error: Error) => {
-            left.push(`the retained MQTT message of '${message.topic}' in vhost '${vhost}': ${error.message}`);
-          });
-          if (isStored && message.payload !== '') count++;
-        });
-        await Promise.all(copies);
+    const { clientId, signal, target } = this.#options;
+    const record = await target.recordOf(vhost);
+    /** A hash of the payload that was found first, by topic. */
+    const found = new Map<string, string>();
+    const disputed = new Set<string>();
+    let count = 0;
+    const copy = async (message: RetainedMessage, isLastNode: boolean) => {
+      const { topic, payload } = message;
+      if (payload === '' && (!isLastNode || found.has(topic))) return;
+      const [first, own] = [found.get(topic), hash('sha256', payload)];
+      if (first !== undefined) return void (first === own || disputed.add(topic));
+      found.set(topic, own);
+      const content = { ...message, expiry_seconds: undefined };
+      if (record.has({ topic }, content)) return;
+      try {
+        if ((await target.storeRetained(vhost, message)) && payload !== '') count++;
+        record.add({ topic }, content);
+      } catch (error) {
+        left.push(`the retained MQTT message of '${topic}' in vhost '${vhost}': ${(error as Error).message}`);
       }
-      topics = missing;
-    }
+    };
+    for (const source of sources)
+      for await (const messages of readRetained(source, vhost, clientId, topics, signal))
+        await Promise.all(messages.map((message) => copy(message, source === sources.at(-1))));
+    await record.save();
+    for (const topic of disputed)
+      left.push(
+        `RabbitMQ's nodes have different retained MQTT messages for '${topic}' in vhost '${vhost}', and do not record which is newer. The message of the first node in --from-nodes was copied: publish the correct one to Warren`,
+      );
     return count;
-  }
-
-  async #store(vhost: string, message: RetainedMessage): Promise<boolean> {
-    const name = JSON.stringify([vhost, message.topic]);
-    const content = hash('sha256', JSON.stringify({ ...message, expiry_seconds: undefined }));
-    if (this.#copied.get(name) === content) return false;
-    const isStored = await this.#options.target.storeRetained(vhost, message);
-    this.#copied.set(name, content);
-    return isStored;
   }
 }

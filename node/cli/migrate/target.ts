@@ -4,7 +4,7 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Restored, Upgrade } from '../../http-answers/index.ts';
+import type { ImportedRetained, Restored, Upgrade } from '../../http-answers/index.ts';
 import type { Place } from '../../migration/mover.ts';
 import type { RetainedMessage } from '../../migration/mqtt-source.ts';
 import {
@@ -18,6 +18,8 @@ import {
 } from '../../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from '../api.ts';
 import { CommandError, isTransient, transientStatus } from '../errors.ts';
+import { CopyRecord, recordTopic } from './copy-record.ts';
+import type { BindingRow } from './sessions.ts';
 
 const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;
@@ -59,6 +61,7 @@ export class MigrateTarget {
   /** The virtual hosts of the queues that got messages, by the queue's label. */
   readonly #filled = new Map<string, string>();
   readonly #keptAlive = new Set<string>();
+  readonly #records = new Map<string, CopyRecord>();
 
   /** Requests are repeated until `signal` aborts. `importMissing`: imports the queues that this cluster lacks. */
   constructor(here: Api, signal: AbortSignal, note: (text: string) => void, importMissing: () => Promise<void>) {
@@ -188,6 +191,27 @@ export class MigrateTarget {
     const answer = await this.#ask({ vhost, name: body.topic }, path, { method: 'POST', body });
     if (answer.status === notFound) throw new QueueLeft(this.#here.refusalOf(answer));
     return (answer.value as Restored).stored > 0;
+  }
+
+  readonly recordOf = async (vhost: string): Promise<CopyRecord> =>
+    this.#records.get(vhost) ?? this.#records.getOrInsert(vhost, await this.#readRecord(vhost));
+
+  async #readRecord(vhost: string): Promise<CopyRecord> {
+    const topic = recordTopic;
+    const path = `${pathOf('mqtt-retained', vhost)}/import`;
+    const { status, value } = await this.#ask({ vhost, name: topic }, path, { query: { topic } });
+    return new CopyRecord(status === notFound ? '' : (value as ImportedRetained).payload, async (payload) => {
+      await this.storeRetained(vhost, { topic, payload }).catch((error: unknown) => {
+        if (!(error instanceof QueueLeft)) throw error;
+        this.#note(
+          `the MQTT copies in vhost '${vhost}' could not be recorded, so another run would restore those that clients delete here: ${error.message}`,
+        );
+      });
+    });
+  }
+
+  async unbind({ vhost, source, destination: name, properties_key: key }: BindingRow): Promise<void> {
+    await this.#ask({ vhost, name }, pathOf('bindings', vhost, 'e', source, 'q', name, key!), { method: 'DELETE' });
   }
 
   /** Returns how many failed tries may have returned a message that is still in the queue. */

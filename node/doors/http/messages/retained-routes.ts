@@ -5,7 +5,7 @@
 import type { PublishRequest } from '../../../broker/api.ts';
 import { noCutoff, subscribersExchange } from '../../../broker/names.ts';
 import type { RetainedPage } from '../../../broker/subscriptions/api.ts';
-import { Restored } from '../../../http-answers/index.ts';
+import { ImportedRetained, Restored } from '../../../http-answers/index.ts';
 import { isAmqp10 } from '../../../message/amqp10/stored.ts';
 import { isForeign } from '../../../message/foreign.ts';
 import { encodePassedOn, expirySecondsMax, PassedOn, readMqtt, storeMqtt } from '../../../message/mqtt-properties.ts';
@@ -38,6 +38,30 @@ const retainedBody = f.exactObject({
 type RetainedBody = f.Output<typeof retainedBody>;
 
 export const retainedRoutes = (context: Context): Route[] => [
+  route(
+    'GET',
+    'mqtt-retained/:vhost/import',
+    {
+      about: 'returns an imported retained MQTT message. For [`warren migrate`](migrate.md)',
+      query: { topic: f.shortText },
+      answers: { 200: ImportedRetained },
+    },
+    async (request, { vhost }) => {
+      const { topic } = request.query;
+      checkTopic('topic', topic);
+      const { messages } = await context.admin.as(
+        request,
+        vhost,
+        (client) => {
+          const subscriber = client.openSubscriber();
+          return client.ask<RetainedPage>((_, reply) => subscriber.readRetained(keyOf(topic), '', noCutoff, reply));
+        },
+        true,
+      );
+      const found = messages.find(isImported);
+      return ok({ payload: found?.payload.toString('base64', found.bodyStart, found.bodyEnd) ?? '' });
+    },
+  ),
   route(
     'POST',
     'mqtt-retained/:vhost/import',
