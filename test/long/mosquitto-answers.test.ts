@@ -48,6 +48,7 @@ describe.skipIf(!existsSync(program))('Warren', async () => {
       levels: ['a', 'b.c', ''],
       changesOptions: false,
       publishesWillAtTakeover: false,
+      endsSessionAtTakeover: true,
       usesHighestQos: false,
     } as const;
     await expectSameResults(

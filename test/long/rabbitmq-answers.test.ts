@@ -30,6 +30,7 @@ describe.skipIf(!existsSync(server))('Warren', async () => {
       levels: ['a', 'b'],
       changesOptions: true,
       publishesWillAtTakeover: true,
+      endsSessionAtTakeover: false,
       usesHighestQos: true,
     } as const;
     const [warren, peer] = [

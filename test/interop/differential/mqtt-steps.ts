@@ -28,6 +28,8 @@ export interface Features {
   readonly changesOptions: boolean;
   /** False: the peer drops the will of a connection whose session is taken over. */
   readonly publishesWillAtTakeover: boolean;
+  /** False: at a takeover, the peer races with the end of a resumed session whose expiry is 0. */
+  readonly endsSessionAtTakeover: boolean;
   /** False: of overlapping subscriptions of an MQTT 3.1.1 client, the peer uses the QoS of any one. */
   readonly usesHighestQos: boolean;
 }
@@ -36,17 +38,15 @@ const clientCount = 3;
 /** RabbitMQ can fail to acknowledge a message for the queue of a session that is just ending. */
 const cleanUpMilliseconds = 500;
 
-export function generateSteps(
-  dice: Dice,
-  { qosMax, hasAmqp, retainsForWildcards, levels, changesOptions, publishesWillAtTakeover, usesHighestQos }: Features,
-  count: number,
-): Step[] {
+export function generateSteps(dice: Dice, features: Features, count: number): Step[] {
+  const { qosMax, hasAmqp, retainsForWildcards, levels, changesOptions, usesHighestQos } = features;
+  /** Connected clients whose connection the peer cannot take over as specified. */
+  const mustLeaveFirst = new Set<number>();
   /** The protocol version of each connected client. */
   const versions = new Map<number, 4 | 5>();
   /** A client keeps its protocol version for a whole scenario. */
   const usual = Array.from({ length: clientCount }, () => dice.pick([4, 5] as const));
   const filters: string[] = [];
-  const withWill = new Set<number>();
   const flags = new Map<string, object>();
   const qos = () => dice.below(qosMax + 1) as Qos;
   const wordsOf = (words: readonly string[]) => Array.from({ length: 1 + dice.below(2) }, () => dice.pick(words));
@@ -82,20 +82,16 @@ export function generateSteps(
     const client = dice.below(clientCount);
     const version = versions.get(client);
     const choice = version === undefined ? 0 : dice.below(20);
-    if (choice === 0 && (version === undefined || publishesWillAtTakeover || !withWill.has(client))) {
+    if (choice === 0 && (version === undefined || !mustLeaveFirst.has(client))) {
       versions.set(client, usual[client]!);
       const will = dice.chance(0.3)
         ? { ...messageOf('', usual[client]!), payload: `will of ${client} at ${at}` }
         : null;
-      withWill[will === null ? 'delete' : 'add'](client);
-      return {
-        kind: 'connect',
-        client,
-        version: usual[client]!,
-        clean: dice.chance(0.3),
-        expiry: dice.pick([0, 600, 600]),
-        will,
-      };
+      const [clean, expiry] = [dice.chance(0.3), dice.pick([0, 600, 600])];
+      const dropsWill = will !== null && !features.publishesWillAtTakeover;
+      const races = usual[client] === 5 && !clean && expiry === 0 && !features.endsSessionAtTakeover;
+      mustLeaveFirst[dropsWill || races ? 'add' : 'delete'](client);
+      return { kind: 'connect', client, version: usual[client]!, clean, expiry, will };
     }
     if (choice < 4) {
       versions.delete(client);
