@@ -148,6 +148,8 @@ export interface Cluster extends Streams {
   whenMarked(transaction: Transaction, done: () => void): () => void;
   /** True if this node reaches the other one, and it is not about to stop. */
   isUp(node: number): boolean;
+  /** How long this node has not heard from the other one. */
+  silentMilliseconds(node: number): number;
   /** Like `alarm`, for one group alone: a disk has no room for more records of its streams. Null for any group of queues. */
   streamsAlarm(group: number): string | null;
   /** Queues that this node reports to the others: those of shards that it leads, and its volatile ones. */
@@ -462,6 +464,9 @@ class NodeCluster implements Cluster {
   }
   isUp(node: number): boolean {
     return node === this.node || !this.#host.isInDoubt(node);
+  }
+  silentMilliseconds(node: number): number {
+    return this.#host.silentMilliseconds(node);
   }
   streamsAlarm(group: number): string | null {
     const nodes = this.#host.room.stoppingStreams(group);

@@ -146,6 +146,9 @@ export class Host {
   isInDoubt(node: number): boolean {
     return !this.#parts.mail.reaches(node) || this.#parts.peers.get(node)?.leaving === true;
   }
+  silentMilliseconds(node: number): number {
+    return this.#parts.peers.silentMilliseconds(node);
+  }
   isolate(on: boolean): void {
     // What a rescued node decides alone must reach no other node.
     if (!on && this.#options.isRescue === true) return;

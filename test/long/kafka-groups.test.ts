@@ -164,14 +164,12 @@ test.skipIf(isAbsent)(
     }
 
     const { groupEpoch } = await group.settle();
-    // @platformatic/kafka may wait for the return of a dead coordinator: see "Answers that differ" in the manual.
-    const ofOthers = partitions.filter((one) => !group.holdings.includes(`platformatickafka ${one}`));
     for (let round = 0; round < 3; round++) {
       const victim = ports.indexOf(await group.coordinator());
       const survivor = (victim + 1) % 3;
       const revoked = await group.during(async (next) => {
         await harness().kill(victim);
-        await group.expectCommitted(ofOthers, next(), survivor);
+        await group.expectCommitted(partitions, next(), survivor);
         await harness().repair();
         await group.expectCommitted(partitions, next(), survivor);
       }, survivor);

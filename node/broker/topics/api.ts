@@ -117,6 +117,8 @@ export interface BatchRules {
 /** A node that serves clients. */
 export interface TopicNode {
   readonly node: number;
+  /** False: the node was reachable until a few seconds ago. */
+  readonly isUp: boolean;
   /** The rack or availability zone; '': none. */
   readonly zone: string;
   /** Where clients reach the node: HOST:PORT by the name of the protocol. */

@@ -5,15 +5,18 @@
 import { type Cluster, nodeOfProcess, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
 import type { Topic, TopicNode, TopicOutline, TopicPartition } from './api.ts';
 
+/** How long a node that is down stays listed: Kafka's `broker.session.timeout.ms`. Some clients look for a new coordinator only after a failed connection. */
+const downMilliseconds = 9_000;
+
 export class TopicTable {
-  readonly #cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'leaderOf'>;
+  readonly #cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'silentMilliseconds' | 'leaderOf'>;
   #version = -1;
   /** By virtual host, then by the name of the topic. */
   readonly #topics = new Map<string, Map<string, TopicState>>();
   readonly #names = new Map<string, readonly string[]>();
   readonly #namesById = new Map<number, string>();
 
-  constructor(cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'leaderOf'>) {
+  constructor(cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'silentMilliseconds' | 'leaderOf'>) {
     this.#cluster = cluster;
   }
 
@@ -60,11 +63,16 @@ export class TopicTable {
 
   /** The nodes that clients can reach now, by number. */
   nodes(): TopicNode[] {
-    const { metadata, isUp } = this.#cluster;
+    const cluster = this.#cluster;
     const nodes: TopicNode[] = [];
-    for (const { node, described } of metadata.members())
-      if (described !== undefined && isUp.call(this.#cluster, node))
-        nodes.push({ node, zone: described.zone, doors: described.doors });
+    for (const { node, described, state } of cluster.metadata.members()) {
+      const isUp = cluster.isUp(node);
+      if (
+        described !== undefined &&
+        (isUp || (state !== 'gone' && cluster.silentMilliseconds(node) < downMilliseconds))
+      )
+        nodes.push({ node, isUp, zone: described.zone, doors: described.doors });
+    }
     return nodes;
   }
 

@@ -11,19 +11,19 @@ export interface Broker {
   readonly rack: string | null;
 }
 
-/** The nodes that have the client's door, by number. This node is always among them. */
-export function brokersFor(client: KafkaClient): Broker[] {
+/** The nodes that have the client's door, by number. This node is always among them. `withDown`: also those that have just failed. */
+export function brokersFor(client: KafkaClient, withDown = false): Broker[] {
   const { topics, door, options, dialledHost } = client;
   const own = placeOf(options.addresses[door]!);
   const host = own.host === '' ? dialledHost : own.host;
   const isRemote = !client.isLocal && !isLoopbackHost(host);
   const brokers: Broker[] = [];
   let rack: string | null = null;
-  for (const { node, zone, doors } of topics.nodes()) {
+  for (const { node, isUp, zone, doors } of topics.nodes()) {
     const rackOfNode = zone === '' ? null : zone;
     const address = doors[door];
     if (node === topics.node) rack = rackOfNode;
-    else if (address !== undefined) {
+    else if (address !== undefined && (isUp || withDown)) {
       const place = placeOf(address);
       if (isRemote && isLoopbackHost(place.host)) client.reportUnreachable(node, address);
       brokers.push({ nodeId: node, ...place, rack: rackOfNode });

@@ -50,7 +50,7 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
   const brokers = brokersFor(client);
   return {
     throttleTimeMs: noPause,
-    brokers,
+    brokers: brokersFor(client, true),
     clusterId: topics.clusterId,
     controllerId: brokers[0]!.nodeId,
     topics: found.map((topic, at) =>

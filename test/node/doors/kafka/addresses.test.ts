@@ -11,9 +11,9 @@ import { OpenDoors } from '../../../../node/server/open-doors.ts';
 import { freeHttpPort } from '../../../support/ports.ts';
 
 const others: TopicNode[] = [
-  { node: 1, zone: 'a', doors: { kafka: 'n1:9092' } },
-  { node: 2, zone: '', doors: { kafka: '127.0.0.1:9093', 'kafka/outside': 'localhost:9093' } },
-  { node: 3, zone: '', doors: { kafka: '[fd00::3]:9092' } },
+  { node: 1, isUp: true, zone: 'a', doors: { kafka: 'n1:9092' } },
+  { node: 2, isUp: true, zone: '', doors: { kafka: '127.0.0.1:9093', 'kafka/outside': 'localhost:9093' } },
+  { node: 3, isUp: true, zone: '', doors: { kafka: '[fd00::3]:9092' } },
 ];
 
 /** What node 1 tells a client: addresses by node, and those that the log names as unreachable. */

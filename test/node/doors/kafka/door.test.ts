@@ -372,6 +372,14 @@ describe('a topic', () => {
     await vi.waitUntil(() => !other.cluster.node(1).cluster.isUp(3), 10_000);
     const answer = await make(client, 'second', { replicationFactor: 3 });
     expect(answer!.topics[0]).toMatchObject({ errorCode: ErrorCode.none, errorMessage: null });
+    // A client whose coordinator has died must fail to connect to it, or it may never look for another one.
+    const flags = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false };
+    const describe = async () =>
+      (await client.ask(metadata, 9, { topics: null, allowAutoTopicCreation: false, ...flags }))!;
+    const { brokers, topics } = await describe();
+    expect(brokers.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3]);
+    expect(topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId))).not.toContain(3);
+    await vi.waitUntil(async () => (await describe()).brokers.length === 2, 20_000);
   });
 
   test('is rejected with more replicas than the cluster keeps, although it has enough nodes', async () => {
