@@ -123,6 +123,8 @@ export const topicOperations: SnsOperations = {
   SetTopicAttributes: (context, caller, input, named) =>
     change(context, caller, named, ({ notes }) => {
       const given = givenAttribute(input);
+      if ('FifoTopic' in given)
+        throw invalidParameter('AttributeName: FifoTopic can only be set when the topic is created');
       const attributes = withChanges(notes.attributes, given);
       checkAttributes(named.name, attributes, given);
       const subscriptions = context.subscriptions.of(named).subscriptions.values();
@@ -219,6 +221,9 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
       throw invalidParameter(`${name}: for this topic it must be ${allowed.join(' or ')}`);
     if (name.endsWith('Policy')) policyIn(attributes, name);
   }
+  for (const [name, text] of Object.entries(given))
+    if (name.endsWith('SampleRate') && !/^(100|\d{0,2})$/.test(text))
+      throw invalidParameter(`${name}: it must be a whole number from 0 to 100`);
   readTerms({}, given.DeliveryPolicy);
   const problem = policyProblem(given.Policy);
   if (problem !== null) throw invalidParameter(`Policy: ${problem}`);

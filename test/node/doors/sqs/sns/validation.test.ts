@@ -49,6 +49,8 @@ it('invalid attributes and actions get status 400', async () => {
     ...['1023', '1048577', '2e3'].map((size) => ofTopic('MaximumMessageSize', size)),
     ofTopic('SignatureVersion', '3'),
     ofTopic('TracingConfig', 'On'),
+    ofTopic('SQSSuccessFeedbackSampleRate', '101'),
+    ofTopic('FifoTopic', 'false'),
     ofSubscription('RawMessageDelivery', ''),
     ofSubscription('RedrivePolicy', JSON.stringify({ deadLetterTargetArn: queueArn('plain') })),
     permit('Dance'),
