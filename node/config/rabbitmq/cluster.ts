@@ -99,7 +99,12 @@ export const clusterRules: Rules = {
   prevent_startup_if_node_was_reset: unused('the other nodes refuse one that has lost its data'),
 
   max_message_size: size('amqp.message.bytes.max'),
-  consumer_timeout: limit('consumer.timeout.milliseconds', '0', ['infinity', 'undefined', 'false']),
+  // RabbitMQ's users write a year or more to turn the timeout off.
+  consumer_timeout: (value, ...more) =>
+    limit('consumer.timeout.milliseconds', '0', ['infinity', 'undefined', 'false'])(
+      Number(value) >= 2 ** 31 ? 'infinity' : value,
+      ...more,
+    ),
   consumer_disconnected_timeout: unused('what a dead node held is free as soon as it is fenced'),
   vhost_max: unused(ofVhosts),
   cluster_queue_limit: unused(ofVhosts),

@@ -207,6 +207,7 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
       { 'mqtt.anonymous.user': 'a', 'mqtt.anonymous.password': 'b', 'amqp.anonymous.password': 'b' },
     ],
     ['anonymous_login_user = a', { 'amqp.anonymous.user': 'a', 'amqp.anonymous.password': 'guest' }],
+    ['consumer_timeout = 31622400000', { 'consumer.timeout.milliseconds': 0 }],
     ['ssl_options.depth = 0', { 'tls.clients.depth': 0 }],
     ['ssl_cert_login_from = subject_alternative_name\nssl_cert_login_san_index = 1', { 'tls.login.name': 'dns:1' }],
     [
