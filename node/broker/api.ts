@@ -461,6 +461,8 @@ export interface BrokerChannel {
   describeQueue(name: string): QueueDescription | null;
   /** By this node's metadata, which may be out of date. Checks no right. */
   hasQueue(name: string): boolean;
+  /** For a message with a JMS group. Returns the step that turns on ordered groups for this queue, or null if none is needed or possible. */
+  groupsPreparation(name: string): ((reply: Reply<void>) => void) | null;
   /** True if a queue is bound to `amq.topic` with exactly this key. Checks no permission. */
   isBound(key: string): boolean;
   /** Replies with the bindings to a queue, if the user may do this with it. `not-found`: there is no such queue. */

@@ -89,6 +89,7 @@ import { isBound } from './subscriptions/broadcasts.ts';
 import type { RouteTally } from './tallies.ts';
 import type { TopicChange, TopicChanged } from './topics/api.ts';
 import { changeTopic, notedChange } from './topics/changes.ts';
+import { groupsPreparation } from './topology/groups.ts';
 import { bindingsOf, boundArguments, describeQueue, missingQueue } from './topology/lookups.ts';
 import * as topology from './topology/topology.ts';
 import { findOwners } from './transaction-owners.ts';
@@ -178,6 +179,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
   hasQueue(name: string): boolean {
     return this.broker.cluster.metadata.queue(this.session.vhost, name) !== undefined;
+  }
+  groupsPreparation(name: string): ((reply: Reply<void>) => void) | null {
+    return groupsPreparation(this.session, name);
   }
   isBound(key: string): boolean {
     return isBound(this.session, key);

@@ -18,11 +18,11 @@ export const stompMarks = { text: 'stomp-text', bytes: 'stomp-bytes' } as const;
 export const stompBodyType = ({ clusterId }: MessageProperties): BodyType | null =>
   clusterId === stompMarks.text ? 'text' : clusterId === stompMarks.bytes ? 'bytes' : null;
 
-/** An `expires` before 1973 is the application's own header, such as a time in seconds. */
-const expiresMin = 1e11;
+/** A time in milliseconds before 1973 is something else, such as a time in seconds. */
+export const millisecondsMin = 1e11;
 
 /** Returns the header `expires` in milliseconds since 1970, or null if the value is no such time. */
 export function expiryTimeOf(header: unknown): number | null {
   const time = typeof header === 'string' && /^ *\d{1,15} *$/.test(header) ? Number(header) : 0;
-  return time >= expiresMin ? time : null;
+  return time >= millisecondsMin ? time : null;
 }

@@ -35,6 +35,8 @@ export function declarationOf(name: string, durable: boolean, headers: Headers):
   return { name, durable, exclusive, autoDelete, arguments: table };
 }
 
+export const hasGroup = (headers: Headers): boolean => headers.has('JMSXGroupID') || headers.has('_AMQ_GROUP_ID');
+
 /** Only ActiveMQ clients send these headers. */
 const activeMqHeader = /^(JMSXGroupID$|_AMQ_|activemq\.|(destination|subscription)-type$)/;
 
@@ -95,7 +97,9 @@ const prefetchMax = 0xffff;
 
 /** `prefetch`: for a frame without its own. */
 export function consumerTerms(headers: Headers, prefetch: number): ConsumerTerms {
-  const given = integerIn(headers, 'prefetch-count', 0) ?? integerIn(headers, 'activemq.prefetchSize', 0);
+  // Artemis counts its window in bytes, and 0 means one message at a time.
+  const ofArtemis = integerIn(headers, 'consumer-window-size', -1) === 0 ? 1 : undefined;
+  const given = integerIn(headers, 'prefetch-count', 0) ?? integerIn(headers, 'activemq.prefetchSize', 0) ?? ofArtemis;
   return {
     prefetch: Math.min(given ?? prefetch, prefetchMax),
     exclusive: flagIn(headers, 'activemq.exclusive') ?? false,

@@ -11,7 +11,7 @@ import { type Destination, destinationsOf, isTemporary, routingTypeIn } from './
 import type { Frame, Headers } from './frames.ts';
 import { invalid, required, shortIn } from './headers.ts';
 import { bodyTypeOf, frameHeaders, hasTimes, propertiesOf } from './properties.ts';
-import { declareNamed, hasTerms } from './queues.ts';
+import { declareNamed, hasGroup, hasTerms } from './queues.ts';
 import type { Client } from './service.ts';
 import type { Subscriptions } from './subscriptions.ts';
 
@@ -107,8 +107,10 @@ export class Sending {
         !target.isCompared &&
         (hasTerms(headers) ? !this.#subscriptions.consumes(name) : client.subscriber.isPassing(name));
       target.isCompared = true;
-      if (!mustCompare && client.subscriber.hasQueue(name)) continue;
-      return declareNamed(client, target.destination, headers, () => this.#declare(targets, at + 1, headers, then));
+      if (mustCompare || !client.subscriber.hasQueue(name))
+        return declareNamed(client, target.destination, headers, () => this.#declare(targets, at + 1, headers, then));
+      const prepare = hasGroup(headers) ? client.channel.groupsPreparation(name) : null;
+      if (prepare !== null) return prepare(client.ask(() => this.#declare(targets, at + 1, headers, then)));
     }
     // A queue that was deleted meanwhile would have taken the message with it.
     const isThere = ({ destination: { kind, key } }: Target) => kind !== 'queue' || client.subscriber.hasQueue(key);

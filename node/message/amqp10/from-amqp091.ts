@@ -2,9 +2,10 @@
 
 import { destinationTypeOf, destinationTypes, parseAddress } from '../addresses.ts';
 import { ByteReader } from '../bytes.ts';
+import { wishHeaders } from '../extras.ts';
 import { readProperties } from '../fields.ts';
 import { asAmqp } from '../foreign.ts';
-import { expiryTimeOf, JmsAnnotation, jmsBodyTypes, jmsGroupHeader, stompBodyType } from '../jms.ts';
+import { expiryTimeOf, JmsAnnotation, jmsBodyTypes, jmsGroupHeader, millisecondsMin, stompBodyType } from '../jms.ts';
 import { PropertyScan } from '../properties.ts';
 import { skipValue } from '../table.ts';
 import type { StoredMessage } from '../types.ts';
@@ -97,34 +98,40 @@ function read(properties: Buffer) {
   const fields = readProperties(properties);
   const { deliveryMode, priority = -1, expiration, type } = fields;
   const headers = valuesOf(fieldsIn(properties));
-  if (type !== undefined) headers.set(typeAnnotation, type);
   // Encoded sections have their own body type.
   const bodyType = type === encodedType ? null : stompBodyType(fields);
   const isStomp = bodyType !== null;
+  const takeJmsField = (name: string) => {
+    const text = isStomp ? textOf(headers.get(name)) : undefined;
+    if (text !== undefined) headers.delete(name);
+    return text;
+  };
+  const [jmsType, jmsCorrelationId, jmsReplyTo, group] = jmsFieldHeaders.map(takeJmsField);
+  const simple = [...headers].filter(
+    ([name, value]) =>
+      (!isAnnotation(name) || (isStomp && isOfApplication(name))) && !['list', 'map'].includes(typeOf(value)),
+  );
+  if (type !== undefined) headers.set(typeAnnotation, type);
   if (isStomp) headers.set(JmsAnnotation.bodyType, byte(jmsBodyTypes[bodyType]));
-  const reply = fields.replyTo === undefined ? null : replyAddressOf(fields.replyTo, isStomp);
+  const replyTo = fields.replyTo ?? jmsReplyTo;
+  const reply = replyTo === undefined ? null : replyAddressOf(replyTo, isStomp);
   if (reply?.type != null) headers.set(JmsAnnotation.replyToType, byte(destinationTypes.indexOf(reply.type)));
   // A dead letter has lost its expiration, and must not expire in the client either.
   const expiryTime = isStomp && expiration !== undefined ? expiryTimeOf(headers.get('expires')) : null;
-  const group = textOf(headers.get(jmsGroupHeader));
-  if (isStomp) headers.delete(jmsGroupHeader);
   const optional = <T>(value: T | undefined, make: (value: T) => Value) => (value === undefined ? null : make(value));
   const list = [
     optional(fields.messageId, idOf),
     optional(fields.userId, (user) => Buffer.from(user)),
     null,
-    isStomp ? (type ?? null) : null,
+    isStomp ? (type ?? jmsType ?? null) : null,
     reply?.address ?? null,
-    optional(fields.correlationId, idOf),
+    optional(fields.correlationId ?? jmsCorrelationId, idOf),
     optional(fields.contentType, symbol),
     optional(fields.contentEncoding, symbol),
     optional(expiryTime ?? undefined, timestamp),
-    optional(fields.timestamp, (seconds) => timestamp(seconds * 1000)),
-    (isStomp ? group : undefined) ?? fields.appId ?? null,
+    optional(fields.timestamp, (time) => timestamp(isStomp && time >= millisecondsMin ? time : time * 1000)),
+    group ?? fields.appId ?? null,
   ];
-  const simple = [...headers].filter(
-    ([name, value]) => !isAnnotation(name) && !['list', 'map'].includes(typeOf(value)),
-  );
   return {
     durable: deliveryMode === 2,
     priority,
@@ -135,6 +142,11 @@ function read(properties: Buffer) {
     headers,
   };
 }
+
+const jmsFieldHeaders = ['JMSType', 'JMSCorrelationID', 'JMSReplyTo', jmsGroupHeader];
+
+/** JMS clients see no annotations. Headers that instruct the broker stay hidden, because a client that forwards the message would repeat their effect. */
+const isOfApplication = (header: string): boolean => !header.startsWith('x-opt-') && !wishHeaders.includes(header);
 
 const byte = (value: number): Value => ({ type: 'byte', value });
 

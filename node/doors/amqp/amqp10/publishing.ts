@@ -150,12 +150,15 @@ export class Publisher implements Sink {
     return this.#link.host.connection.creditFor(this.#usualBytes + messageBytes);
   }
 
-  /** A queue of JMS is made at its first use, also by a link without a target, and again after it was deleted. */
+  /** A queue of JMS is made at its first use, also by a link without a target, and again after it was deleted. A group needs a queue with groups. */
   preparationFor(message: ReceivedMessage): ((done: (fault: Fault | null) => void) => void) | null {
     const { address } = this.#destinationOf(message);
     const { backend } = this.#link.host;
     if (address.type === null || address.kind !== 'queue' || isForReplies(this.#link, address)) return null;
-    if (backend.hasQueue(address.key!)) return null;
+    if (backend.hasQueue(address.key!)) {
+      const prepare = message.text('group-id') ? backend.groupsPreparation(address.key!) : null;
+      return prepare && ((done) => prepare((outcome) => done(outcome.ok ? null : outcome.error)));
+    }
     const check = (reply: Reply<void>) => backend.checkTarget('', address.key, reply);
     return (done) =>
       declareIfMissing(backend, declarationOf(address), check, (outcome) => done(outcome.ok ? null : outcome.error));

@@ -371,6 +371,7 @@ export class FakeChannel implements BrokerChannel {
   };
   describeQueue = this.credit;
   hasQueue = this.credit;
+  groupsPreparation = this.credit;
   isBound = this.credit;
   setPrefetch = this.credit;
   checkBinding = this.credit;

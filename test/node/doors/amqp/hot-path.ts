@@ -44,6 +44,7 @@ const channelBackend: BrokerChannel = {
   fanOut: no,
   describeQueue: no,
   hasQueue: no,
+  groupsPreparation: no,
   isBound: no,
   setPrefetch: no,
   checkBinding: no,

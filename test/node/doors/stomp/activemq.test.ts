@@ -142,6 +142,43 @@ describe('a STOMP message', () => {
       expect([await workers[0]!.heard(), await workers[1]!.heard()]).toEqual([[...'aaaa'], []]);
     },
   );
+
+  it.each(['STOMP', 'JMS'])(
+    'or one from %s turns on groups in a queue that the workers have created',
+    async (sender) => {
+      const { world, jms, stomp } = await scene();
+      const workers = [await world.connect(), await world.connect()];
+      for (const worker of workers) await worker.do('SUBSCRIBE', { id: 1, destination: '/queue/q', ack: 'client' });
+      const link = await jms.sender('queue://q');
+      for (const body of 'abcd')
+        if (sender === 'JMS') await link.publish({ body, group_id: 'g' });
+        else await stomp.do('SEND', { destination: '/queue/q', JMSXGroupID: 'g' }, body);
+      expect([await workers[0]!.heard(), await workers[1]!.heard()]).toEqual([[...'abcd'], []]);
+      // The queue still agrees with its first declaration.
+      await stomp.do('SEND', { destination: '/queue/q', durable: true });
+    },
+  );
+
+  it('shows its x- headers as properties, and may name the JMS fields as Artemis does', async () => {
+    const { jms, stomp } = await scene();
+    const fields = { JMSType: 'order', JMSCorrelationID: 'c', JMSReplyTo: '/topic/r', timestamp: 2e12 };
+    await stomp.do('SEND', { destination: 'q', 'x-trace': 't', 'x-deduplication-id': 'd', ...fields });
+    const [got] = await (await jms.receiver('q')).drain();
+    expect(got).toMatchObject({
+      subject: 'order',
+      correlation_id: 'c',
+      reply_to: 'topic://r',
+      creation_time: new Date(2e12),
+    });
+    expect([got!.application_properties, got!.message_annotations!['x-trace']]).toEqual([{ 'x-trace': 't' }, 't']);
+  });
+
+  it("waits for an acknowledgement with Artemis's consumer-window-size:0", async () => {
+    const { stomp } = await scene();
+    for (const body of 'ab') await stomp.do('SEND', { destination: 'q' }, body);
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'q', ack: 'client', 'consumer-window-size': 0 });
+    expect(await stomp.heard()).toEqual(['a']);
+  });
 });
 
 describe('a JMS message', () => {
