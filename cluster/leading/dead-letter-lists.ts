@@ -34,7 +34,7 @@ export class DeadLetterLists {
       const { done, value } = this.#pass.next();
       if (done === true) this.#pass = null;
       else
-        for (const name of targetNamesOf(metadata, value)) {
+        for (const name of deadLetterTargetsOf(metadata, value)) {
           const list = metadata.queue(value.vhost, name);
           if (list !== undefined && isTemporary(metadata, list)) lists.add(list);
         }
@@ -48,7 +48,7 @@ export class DeadLetterLists {
 }
 
 /** Returns the names that a queue's dead letters can reach through the default exchange. Without a key of their own, they keep the key of their binding. */
-function targetNamesOf(metadata: MetadataView, { vhost, name, uid }: QueueRecord): string[] {
+export function deadLetterTargetsOf(metadata: MetadataView, { vhost, name, uid }: QueueRecord): string[] {
   const table = metadata.effectiveArguments(uid);
   if (table?.['x-dead-letter-exchange'] !== '') return [];
   const key = table['x-dead-letter-routing-key'];

@@ -281,7 +281,7 @@ export class MetadataMachine implements Machine, MetadataView {
         return { code, value: uid };
       }
       case 'configureQueue': {
-        if (this.#topics.table.decidesLimits(this.#topology.queueByUid(command.uid)))
+        if (this.#topics.table.forbidsConfiguring(this.#topology.queueByUid(command.uid), this.machineVersion))
           return refusedFor(Refusal.topicHasRecord);
         const record = this.#topology.configureQueue(command.uid, command.arguments, command.lengthens);
         if (record === undefined) return notFound;

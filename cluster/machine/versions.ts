@@ -313,7 +313,7 @@ export const since = {
   deletedEntries: 36,
   /** `TimeoutOperation` of `CommandKind.list`. */
   keyTimeouts: 36,
-  /** The operation `lockNames` of `CommandKind.list`, and `unlock` with any token. */
+  /** The operation `lockNames` of `CommandKind.list`, `unlock` with any token, and `configureQueue` for a stream with `redisOwnedArgument`. */
   flushes: 36,
   /** `RestoreCommand`, and the steps of a restore that bring a `PublisherState`. */
   exactRestores: 36,

@@ -18,7 +18,7 @@ const byName = <Row extends Named>(rows: readonly Row[]) => new Map(rows.map((ro
 const isIncidental = (name: string, value: unknown): boolean =>
   name === 'x-queue-type'
     ? value === 'classic' || value === 'quorum'
-    : ['x-redis-list', 'x-redis-stream', idleArgument].includes(name);
+    : ['x-redis-list', 'x-redis-stream', 'x-redis-owned', idleArgument].includes(name);
 
 /** The notes of equal SQS queues differ in their times, and in the accounts of their ARNs. */
 const incidentalNotes = /:\d{12}:|"(created|changed)At":\d+/g;

@@ -51,11 +51,16 @@ export function replaceLock(store: ListHost, key: Key, lock: Lock | null): void 
 
 function tellNames(run: Run, after: Key): void {
   const { store } = run;
-  const locks = store.lists.locks.of(after.vhost);
-  const later = locks.filter((lock) => lock.name > after.name && isLocked(store, lock)).map(({ name }) => name);
+  const { locks } = store.lists;
+  const page: string[] = [];
   let length = 0;
-  const page = later.sort().filter((name) => (length += name.length + 1) <= namesLengthMax);
-  store.lists.spend(nameWork * locks.length);
+  for (const name of locks.namesAfter(after)) {
+    if (!isLocked(store, { vhost: after.vhost, name })) continue;
+    if ((length += name.length + 1) > namesLengthMax) break;
+    page.push(name);
+  }
+  // Any page may have to sort the names, for example on a replica that has just loaded a snapshot.
+  store.lists.spend(nameWork * locks.countIn(after.vhost));
   tellToken(run, Buffer.from(page.join('\n')).toString('latin1'));
 }
 

@@ -2,6 +2,7 @@
 //
 // State owned: the locks of each virtual host. One whose time is over counts for nothing, and is removed when its place is needed.
 
+import { countWhile } from '../bisection.ts';
 import type { ByteReader, Steps } from '../bytes.ts';
 import { ListImage, type Sections } from '../images.ts';
 import type { Key } from './keys.ts';
@@ -17,7 +18,12 @@ interface Table {
   readonly locks: Map<string, Lock>;
   /** No lock ends before this time. */
   soonest: number;
+  /** The names in ascending order, while a client lists them page by page. Derived from `locks`, and not part of the state. */
+  sorted: string[] | null;
 }
+
+const countBelow = (sorted: readonly string[], name: string): number =>
+  countWhile(sorted.length, (at) => sorted[at]! < name);
 
 const endOf = ({ until }: Lock): number => until || Number.POSITIVE_INFINITY;
 
@@ -30,8 +36,17 @@ export class Locks {
   }
 
   /** Includes the locks whose time is over. */
-  of(vhost: string): readonly Lock[] {
-    return [...(this.#tables.get(vhost)?.locks.values() ?? [])];
+  countIn(vhost: string): number {
+    return this.#tables.get(vhost)?.locks.size ?? 0;
+  }
+
+  /** Yields the names behind this one in ascending order, also those of locks whose time is over. */
+  *namesAfter({ vhost, name }: Key): Generator<string> {
+    const table = this.#tables.get(vhost);
+    if (table === undefined) return;
+    const sorted = (table.sorted ??= [...table.locks.keys()].sort());
+    for (let at = countWhile(sorted.length, (one) => sorted[one]! <= name); at < sorted.length; at++) yield sorted[at]!;
+    table.sorted = null;
   }
 
   /** True if fewer than `countMax` locks are held in the virtual host. */
@@ -39,6 +54,7 @@ export class Locks {
     const table = this.#tables.get(vhost);
     if (table !== undefined && table.locks.size >= countMax && now > table.soonest) {
       table.soonest = Number.POSITIVE_INFINITY;
+      table.sorted = null;
       for (const lock of table.locks.values())
         if (now > endOf(lock)) this.delete(lock);
         else table.soonest = Math.min(table.soonest, endOf(lock));
@@ -47,15 +63,19 @@ export class Locks {
   }
 
   set(lock: Lock): void {
-    const table = this.#tables.get(lock.vhost) ?? { locks: new Map(), soonest: Number.POSITIVE_INFINITY };
+    const table = this.#tables.get(lock.vhost) ?? { locks: new Map(), soonest: Number.POSITIVE_INFINITY, sorted: null };
     this.#tables.set(lock.vhost, table);
+    if (table.sorted !== null && !table.locks.has(lock.name))
+      table.sorted.splice(countBelow(table.sorted, lock.name), 0, lock.name);
     table.locks.set(lock.name, lock);
     table.soonest = Math.min(table.soonest, endOf(lock));
   }
 
   delete({ vhost, name }: Key): void {
     const table = this.#tables.get(vhost);
-    if (table?.locks.delete(name) && table.locks.size === 0) this.#tables.delete(vhost);
+    if (!table?.locks.delete(name)) return;
+    table.sorted?.splice(countBelow(table.sorted, name), 1);
+    if (table.locks.size === 0) this.#tables.delete(vhost);
   }
 
   capture(sections: Sections): void {

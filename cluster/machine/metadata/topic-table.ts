@@ -9,6 +9,8 @@
 // PURE.
 
 import { foldHash } from '../bytes.ts';
+import { redisOwnedArgument } from '../queue/terms.ts';
+import { isInForce } from '../versions.ts';
 import { bindingsOf, type ExchangeNode, live, type QueueNode, type Vhost } from './graph.ts';
 import type { Parameters } from './parameters.ts';
 import type { Policies } from './policies.ts';
@@ -211,6 +213,12 @@ export class TopicTable implements TopicsView {
   /** True for a stream, once topics have records. */
   decidesLimits(queue: QueueNode | undefined): boolean {
     return this.hasRecords && queue !== undefined && this.isStream(queue);
+  }
+
+  /** A stream accepts `configureQueue` only to lose `redisOwnedArgument`. Its topic decides its limits all the same. */
+  forbidsConfiguring(queue: QueueNode | undefined, machineVersion: number): boolean {
+    if (!this.decidesLimits(queue)) return false;
+    return !isInForce('flushes', machineVersion) || queue!.record.arguments[redisOwnedArgument] === undefined;
   }
 
   /** True for a stream that is a plain topic or a partition. */

@@ -60,6 +60,8 @@ export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 export const idleArgument = 'x-redis-idle';
 /** `true`: the stream belongs to Redis clients, so their commands list and delete it. */
 export const redisStreamArgument = 'x-redis-stream';
+/** Marks a stream that a Redis client has created. Since state-machine version 36, `configureQueue` can remove it. */
+export const redisOwnedArgument = 'x-redis-owned';
 
 /** Only in the rows of the metadata: marks a queue or stream that a restore is filling (`metadata/restore-hold.ts`). No client's argument can have a value such as `{ series }`. */
 export const heldTerm = 'x-held-by-restore';

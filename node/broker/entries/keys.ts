@@ -6,6 +6,7 @@ import {
   notYetInForce,
   partitionName,
   type QueueRecord,
+  redisOwnedArgument,
   redisStreamArgument,
 } from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
@@ -71,8 +72,14 @@ export function makeStream(session: SessionContext, name: string, reply: Reply<u
     );
     return reply({ ok: false, error });
   }
-  const table = { 'x-queue-type': 'stream', [redisStreamArgument]: true };
+  // A node of an earlier release would not remove the marker when another protocol declares the stream.
+  const isOwned = isInForce('flushes', session.broker.cluster.metadata.machineVersion);
+  const table = {
+    'x-queue-type': 'stream',
+    [redisStreamArgument]: true,
+    ...(isOwned && { [redisOwnedArgument]: true }),
+  };
   const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: table };
   session.broker.tallies.queuesDeclared++;
-  declareQueue(session, declaration, noted(session, 'declareQueue', name, reply));
+  declareQueue(session, { ...declaration, isRedisStream: true }, noted(session, 'declareQueue', name, reply));
 }

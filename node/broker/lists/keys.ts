@@ -1,6 +1,7 @@
 // What the keys of a session's requests name: whether the user may use them, in which shard their queues are, and how new ones are made. No state.
 
 import {
+  deadLetterTargetsOf,
   emptyListCommand,
   hasListArguments,
   idleArgument,
@@ -21,7 +22,7 @@ import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { subscriptionKind } from '../subscription-queues.ts';
-import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
+import { databaseShard, isPassing, isRedisOwned, listArgument } from '../topology/list-queues.ts';
 import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
 import type { ListRequest, ListTransaction, NamesPage } from './api.ts';
@@ -69,26 +70,29 @@ export function foreignStreamError(session: SessionContext, name: string): Broke
   return new BrokerError('precondition-failed', `stream '${name}' was not deleted: ${reason}`);
 }
 
-function subscriptionError({ broker, vhost }: SessionContext, name: string): BrokerError | null {
+function subscriptionError({ broker, vhost }: SessionContext, name: string, outcome: string): BrokerError | null {
   const { metadata } = broker.cluster;
   const queue = metadata.queue(vhost, name);
   const kind = queue === undefined ? null : subscriptionKind(metadata, queue);
   if (kind === null) return null;
   const advice = 'Use its own protocol or the management API';
-  return new BrokerError('precondition-failed', `'${name}' was not deleted: it is ${kind}. ${advice}`);
+  return new BrokerError('precondition-failed', `'${name}' ${outcome}: it is ${kind}. ${advice}`);
 }
 
 /** False once another protocol has declared or bound the queue or stream, and for all that other protocols have created. */
 function isOwn(session: SessionContext, queue: QueueRecord): boolean {
   const { metadata } = session.broker.cluster;
-  if (!isStream(metadata, queue.shard)) return queue.arguments[listArgument] === true && isPassing(metadata, queue);
+  if (!isRedisOwned(metadata, queue)) return false;
+  if (!isStream(metadata, queue.shard)) return queue.arguments[listArgument] === true;
   return isRedisStream(session, queue) && [...metadata.bindingsTo(queue.vhost, 'queue', queue.name)].length === 0;
 }
 
 export function ownNamesOf(session: SessionContext): string[] {
-  const queues = [...session.broker.cluster.metadata.queues()].filter(({ vhost }) => vhost === session.vhost);
+  const { metadata } = session.broker.cluster;
+  const queues = [...metadata.queues()].filter(({ vhost }) => vhost === session.vhost);
+  const deadLetterTargets = new Set(queues.flatMap((queue) => deadLetterTargetsOf(metadata, queue)));
   return queues
-    .filter((queue) => isOwn(session, queue))
+    .filter((queue) => isOwn(session, queue) && !deadLetterTargets.has(queue.name))
     .sort((a, b) => a.shard - b.shard)
     .map(({ name }) => name);
 }
@@ -129,7 +133,8 @@ export function refusalOf(session: SessionContext, request: ListRequest): Broker
     if (refused !== null) return refused;
   }
   if (kind === 'expire' && namesStream(session, keys[0]!)) return streamTimeoutError(keys[0]!);
-  return kind === 'delete' || kind === 'expire' ? subscriptionError(session, keys[0]!) : null;
+  if (kind === 'expire') return subscriptionError(session, keys[0]!, 'cannot have a timeout');
+  return kind === 'delete' ? subscriptionError(session, keys[0]!, 'was not deleted') : null;
 }
 
 export const wrongType = (name: string, why: string): BrokerError =>

@@ -1,7 +1,7 @@
 // What the queues of Redis's lists mean for declarations and bindings. No state.
 //
 // A queue that a push has made goes when it has been empty for a while. A client of another protocol that declares or binds it relies on it, so
-// from then on it stays.
+// from then on it stays. In the same way, such a declaration protects a stream of Redis clients from FLUSHDB.
 
 import {
   type Arguments,
@@ -10,6 +10,8 @@ import {
   type MetadataView,
   notYetInForce,
   type QueueRecord,
+  redisOwnedArgument,
+  withoutHold,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { QueueDeclaration } from '../api.ts';
@@ -18,8 +20,11 @@ import type { SessionContext } from '../context.ts';
 /** `true`: the queue is made beside the lists of its virtual host. */
 export const listArgument = 'x-redis-list';
 
-/** `listShard`: a push makes the queue, in this shard. */
-export type Declaration = QueueDeclaration & { readonly listShard?: number };
+/** `listShard`: a push makes the queue, in this shard. `isRedisStream`: XADD or XGROUP CREATE creates the stream. */
+export type Declaration = QueueDeclaration & { readonly listShard?: number; readonly isRedisStream?: true };
+
+export const isByRedis = ({ listShard, isRedisStream }: Declaration): boolean =>
+  listShard !== undefined || isRedisStream === true;
 
 /** One of the first shards, because these stay. */
 export const databaseShard = ({ broker, vhostUid }: SessionContext): number =>
@@ -39,9 +44,15 @@ export function earlyList(metadata: MetadataView, { name, arguments: table }: De
   );
 }
 
-export function withoutIdle(table: Arguments): Arguments {
-  const { [idleArgument]: idle, ...others } = table;
-  return idle === undefined ? table : others;
+function withoutMarkers(table: Arguments): Arguments {
+  const { [idleArgument]: idle, [redisOwnedArgument]: owned, ...others } = table;
+  return idle === undefined && owned === undefined ? table : others;
+}
+
+/** Only Redis clients can set the markers of their lists and streams. A restored stream keeps its marker. */
+export function storedArguments(wanted: Declaration): Arguments {
+  const keepsMarker = isByRedis(wanted) || (wanted.isRestored === true && redisOwnedArgument in wanted.arguments);
+  return keepsMarker ? wanted.arguments : withoutMarkers(wanted.arguments);
 }
 
 /** A push or a client of JMS has named no type, so a declaration may name either of the two that are stored alike. */
@@ -53,24 +64,29 @@ export function withTypeOf({ arguments: existing }: QueueRecord, wanted: Argumen
   return type === undefined ? others : { ...others, 'x-queue-type': type };
 }
 
-/** True if the queue goes when it is empty. */
-export const isPassing = (metadata: MetadataView, { uid, arguments: declared }: QueueRecord): boolean =>
-  declared[idleArgument] !== undefined && metadata.effectiveArguments(uid)?.[idleArgument] !== undefined;
+const hasMarker = (metadata: MetadataView, { uid, arguments: declared }: QueueRecord, marker: string): boolean =>
+  declared[marker] !== undefined && metadata.effectiveArguments(uid)?.[marker] !== undefined;
 
-/** The record of a queue that stays still has the idle time of its declaration. This one has not. */
-export const withTrueIdle = (metadata: MetadataView, queue: QueueRecord): QueueRecord =>
-  queue.arguments[idleArgument] === undefined || isPassing(metadata, queue)
-    ? queue
-    : { ...queue, arguments: withoutIdle(queue.arguments) };
+/** True if the queue goes when it is empty. */
+export const isPassing = (metadata: MetadataView, queue: QueueRecord): boolean =>
+  hasMarker(metadata, queue, idleArgument);
+
+/** True if a Redis client has created the list or stream, and `keepQueue` has not been called for it. */
+export const isRedisOwned = (metadata: MetadataView, queue: QueueRecord): boolean =>
+  isPassing(metadata, queue) ||
+  (hasMarker(metadata, queue, redisOwnedArgument) && isInForce('flushes', metadata.machineVersion));
+
+/** A queue's record keeps the markers of its declaration. Returns it without them if they no longer apply. */
+export function withTrueIdle(metadata: MetadataView, queue: QueueRecord): QueueRecord {
+  const table = isRedisOwned(metadata, queue) ? queue.arguments : withoutMarkers(queue.arguments);
+  return table === queue.arguments ? queue : { ...queue, arguments: table };
+}
 
 /** Makes the queue stay. `done` is called once its shard knows that, or has deleted it before; with false if that is unknown. */
-export function keepQueue(
-  session: SessionContext,
-  { uid, shard, arguments: declared }: QueueRecord,
-  done: (isKnown: boolean) => void,
-): void {
-  const { cluster } = session.broker;
-  cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: withoutIdle(declared) }, (result) => {
+export function keepQueue(session: SessionContext, queue: QueueRecord, done: (isKnown: boolean) => void): void {
+  const [{ cluster }, { uid, shard }] = [session.broker, queue];
+  const table = withoutMarkers(withoutHold(queue, cluster.metadata.ownArguments(uid) ?? queue.arguments));
+  cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: table }, (result) => {
     if (result === null) done(false);
     else cluster.pipe(shard).whenUpToDate(session, (applied) => done(applied !== null));
   });

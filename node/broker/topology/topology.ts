@@ -51,10 +51,12 @@ import {
 import {
   type Declaration,
   earlyList,
+  isByRedis,
   isPassing,
+  isRedisOwned,
   keepQueue,
   placementOf,
-  withoutIdle,
+  storedArguments,
   withTypeOf,
 } from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
@@ -216,7 +218,7 @@ function answerDeclared(
     });
   const problem = differentQueue(queue, wanted);
   if (problem !== null) fail(reply, problem);
-  else if (wanted.listShard === undefined && isPassing(session.broker.cluster.metadata, queue))
+  else if (!isByRedis(wanted) && isRedisOwned(session.broker.cluster.metadata, queue))
     keepQueue(session, queue, (isKnown) => (isKnown ? again(reply) : fail(reply, unavailable(queue))));
   else answerState(session, queue, false, reply, again);
 }
@@ -325,7 +327,7 @@ export function declareQueue(session: SessionContext, asked: Declaration, reply:
       durable,
       autoDelete,
       exclusive,
-      arguments: plain(wanted.listShard === undefined ? withoutIdle(wanted.arguments) : wanted.arguments),
+      arguments: plain(storedArguments(wanted)),
       ...placementOf(session, wanted),
       home,
       near: cluster.ledShards(),

@@ -36,17 +36,25 @@ function flush([mode, surplus]: Words, client: Client, done: Done): void {
   );
 }
 
+/** `onUnfit`: called instead of failing if a queue cannot be used as a list, for example because it has an exclusive consumer. */
+type Step = Omit<Call, 'reply'> & { readonly onUnfit?: () => void };
+
 /** Runs the calls. Then it continues with `next` in a later turn, or reports the first error. */
-function runCalls(client: Client, calls: readonly Omit<Call, 'reply'>[], done: Done, next: () => void): void {
+function runCalls(client: Client, calls: readonly Step[], done: Done, next: () => void): void {
   let problem: BrokerError | null = null;
-  const fail = (error: BrokerError) => void (problem ??= error);
+  const failOf =
+    ({ onUnfit }: Step) =>
+    (error: BrokerError) => {
+      if (onUnfit !== undefined && error.code === 'wrong-type') onUnfit();
+      else problem ??= error;
+    };
   const finish = () => {
     if (client.login.lists === null) return;
     if (problem === null) next();
     else done(errorText(problem));
   };
   client.ask([
-    ...calls.map((call) => ({ ...call, fail, reply() {} })),
+    ...calls.map((call) => ({ ...call, fail: failOf(call), reply() {} })),
     { requests: [], reply: () => void client.host.after(0, finish) },
   ]);
 }
@@ -74,9 +82,14 @@ function deleteKeys(client: Client, requests: readonly ListRequest[], done: Done
   }
   const { delete: deletions, unlock = [] } = Object.groupBy(requests.slice(0, keysPerStep), ({ kind }) => kind);
   // Only a transaction of its own finds a lock whose name a queue of another shard has taken.
-  const calls = unlock.map((request): Omit<Call, 'reply'> => ({ requests: [request] }));
-  if (deletions !== undefined) calls.push({ requests: deletions, isDivisible: true });
-  runCalls(client, calls, done, () => deleteKeys(client, requests.slice(keysPerStep), done));
+  const calls = unlock.map((request): Step => ({ requests: [request] }));
+  const next = () => deleteKeys(client, requests.slice(keysPerStep), done);
+  if (deletions === undefined) return runCalls(client, calls, done, next);
+  // One unfit queue fails the whole transaction. It is left to its other protocol, and the remaining keys are deleted one by one.
+  let singles: Step[] | null = null;
+  const onUnfit = () => (singles = deletions.map((request) => ({ requests: [request], onUnfit() {} })));
+  calls.push({ requests: deletions, isDivisible: true, onUnfit });
+  runCalls(client, calls, done, () => (singles === null ? next() : runCalls(client, singles, done, next)));
 }
 
 export const flushCommand: Command = { arity: -1, alone: flush };

@@ -30,8 +30,8 @@ const rows: readonly Row[] = [
     name: 'flush-misses-the-locks',
     mistake: 'the names of locks are not listed, so FLUSHDB leaves the locks',
     file: 'cluster/machine/lists/locking.ts',
-    find: 'lock.name > after.name',
-    replace: 'lock.name < after.name',
+    find: 'page.push(name);',
+    replace: '',
   },
   {
     name: 'group-delivers-deleted-entries',

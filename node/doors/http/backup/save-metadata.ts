@@ -12,6 +12,7 @@ import {
 import { isBridgeComponent } from '../../../base/bridge-components.ts';
 import type { BridgeRow, MetadataRow, QueueRow } from '../../../base/saved-metadata.ts';
 import { keepsGroups } from '../../../broker/names.ts';
+import { withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import { changedNotes, notesArgument, notesComponent, parseJson } from '../../../broker/topology/redrive-policy.ts';
 import { ownParameters } from '../definitions/definitions.ts';
 import { exportedAccounts } from '../definitions/sqs-notes.ts';
@@ -68,7 +69,11 @@ function queueRow(metadata: MetadataView, queue: QueueRecord): QueueRow {
   const { uid, vhost, name, shard: group, autoDelete, arguments: declared } = queue;
   const hold = metadata.holdOf(uid) ?? undefined;
   const row = { kind: 'queue', uid, group, vhost, name, autoDelete, arguments: declared, hold } as const;
-  if (isStream(metadata, group)) return { ...row, topic: metadata.topics.partitionOf(uid)?.topic ?? name };
+  if (isStream(metadata, group)) {
+    // A restored stream has only declared arguments. With a lost marker among them, FLUSHDB would delete it.
+    const { arguments: table } = withTrueIdle(metadata, queue);
+    return { ...row, arguments: table, topic: metadata.topics.partitionOf(uid)?.topic ?? name };
+  }
   const own = metadata.ownArguments(uid) ?? declared;
   const listsShard = ((metadata.vhost(vhost)?.uid ?? 0) % metadata.firstShards) + 1;
   return {

@@ -1,6 +1,8 @@
 // FLUSHDB deletes what Redis clients have created in the selected database, and nothing else.
 
 import { expect, it } from 'vitest';
+import { Locks } from '../../../../cluster/machine/lists/locks.ts';
+import { metadataRows } from '../../../../node/doors/http/backup/save-metadata.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
 
 const fill = ['RPUSH list x', 'XADD stream * f v', 'SET lock t NX'];
@@ -40,6 +42,44 @@ it('leaves the queues and streams that other protocols have created, declared or
   expect(await client.all(...lengths, 'XLEN log', 'XLEN boundStream', 'LLEN own')).toEqual([1, 1, 1, 1, 1, 1, 1, 0]);
 });
 
+it('leaves the Redis streams that another protocol has created or declared, and all dead-letter targets', async () => {
+  const world = await RedisWorld.start({ nodes: 1, limits: { snapshotEveryEntries: 2 } });
+  const [client, other] = [world.connect(), world.other()];
+  const streams = ['created', 'declared', 'dead', 'own'];
+  const table = { 'x-queue-type': 'stream' };
+  await other.declare('created', { arguments: { ...table, 'x-redis-stream': true, 'x-redis-owned': true } });
+  await client.ask(...streams.map((name) => `XADD ${name} * f v`), 'RPUSH deadList x');
+  await other.declare('declared', { arguments: table });
+  for (const key of ['dead', 'deadList'])
+    await other.declare(`to-${key}`, { arguments: { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': key } });
+  world.kill(1);
+  await world.restart(1);
+  const later = world.connect();
+  expect(await later.ask('FLUSHDB')).toBe('+OK');
+  expect(await later.all(...streams.map((name) => `XLEN ${name}`), 'LLEN deadList')).toEqual([1, 1, 1, 0, 1]);
+  await later.ask('XADD own * f v');
+  const saved = [...metadataRows(world.cluster.node(1).cluster.metadata, '/', null)];
+  const owned = saved.flatMap((row) => (row.kind === 'queue' && 'x-redis-owned' in row.arguments ? row.name : []));
+  expect(owned).toEqual(['dead', 'own']);
+});
+
+it('deletes a stream that two Redis clients have created at the same time', async () => {
+  const world = await RedisWorld.start();
+  const clients = [1, 2].map((node) => world.connect(node));
+  await Promise.all(clients.map((client) => client.ask('XADD s * f v')));
+  expect(await clients[0]!.all('XLEN s', 'FLUSHDB', 'EXISTS s')).toEqual([2, '+OK', 0]);
+});
+
+it('leaves a list with an exclusive consumer, and deletes the other keys', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  const [client, other] = [world.connect(), world.other()];
+  await client.ask('RPUSH taken a b', ...fill);
+  const consumer = { queue: 'taken', tag: 'c', noAck: false, exclusive: true, prefetch: 1, arguments: {} };
+  await other.ask((reply) => other.channel.consume(consumer, reply));
+  expect(await client.all('FLUSHDB', count)).toEqual(['+OK', 0]);
+  expect((await other.state('taken')).messages).toBe(1);
+});
+
 it.each([
   ['list', '.*', '^(stream|lock)$'],
   ['lock', '.*', '^(stream|list)$'],
@@ -59,4 +99,15 @@ it('deletes more locks than one answer lists', async () => {
   const names = Array.from({ length: 1_100 }, (_, at) => `${'ü'.repeat(40)}${at}`);
   await client.all(...names.map((name) => ['SET', name, 't', 'NX']));
   expect(await client.all(['EXISTS', ...names], 'FLUSHDB', ['EXISTS', ...names])).toEqual([1_100, '+OK', 0]);
+});
+
+it('lists locks in order while others come and go between two pages', () => {
+  const locks = new Locks();
+  const keyOf = (name: string) => ({ vhost: '/', name });
+  const set = (name: string) => locks.set({ ...keyOf(name), token: 't', until: 0 });
+  for (const name of 'dbfa') set(name);
+  expect(locks.namesAfter(keyOf('')).take(2).toArray()).toEqual(['a', 'b']);
+  for (const name of 'ecf') set(name);
+  for (const name of 'dx') locks.delete(keyOf(name));
+  expect([...locks.namesAfter(keyOf('b'))]).toEqual(['c', 'e', 'f']);
 });
