@@ -170,8 +170,8 @@ export type {
   Obstacle,
 } from './machine/streams/entries/command.ts';
 export { idsInAllGroupsMax } from './machine/streams/entries/command.ts';
-export { deletedRunsMax } from './machine/streams/entries/deleting.ts';
-export type { StreamLockCommand, TimedGroup } from './machine/streams/entries/locks.ts';
+export { deletedRunsMax, transactionRunsMax } from './machine/streams/entries/deleting.ts';
+export type { PlannedScan, StreamLockCommand, TimedGroup } from './machine/streams/entries/locks.ts';
 export { parseMaxAge } from './machine/streams/limits.ts';
 export type { KnownProducer } from './machine/streams/producers.ts';
 export {

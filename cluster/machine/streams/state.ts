@@ -34,7 +34,7 @@ export class State {
   readonly rewriting = new Rewriting();
   readonly inbox = new Inbox();
   readonly transactions = new Transactions(this.retention);
-  readonly locks = new StreamLocks(this.streams);
+  readonly locks = new StreamLocks(this.streams, () => this.entries.isTired);
   readonly bounds: StreamBounds;
   readonly entries: Entries;
   readonly parts: RecordParts;

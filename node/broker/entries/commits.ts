@@ -12,6 +12,7 @@ import {
   type CommandReply,
   chunksOf,
   encodeChunks,
+  type PlannedScan,
   ResultCode,
   type StreamLockCommand,
   type StreamStep,
@@ -32,14 +33,18 @@ export interface PlacedStep {
   readonly group: number;
   readonly step: StreamStep;
   readonly expects?: TimedGroup | undefined;
+  readonly scan?: PlannedScan | undefined;
   /** The transaction has found no such stream and has created it, so no other client may have used the stream since. */
   readonly expectsUnused?: boolean;
   /** Not called if the result is unknown. */
   readonly onResult?: ((result: Result) => void) | undefined;
 }
 
-/** `sent`: the results tell what was done. Otherwise nothing was done; `outdated`: because a stream is missing or no longer unused, or a consumer group has moved. */
-export type CommitOutcome = 'sent' | 'outdated' | 'unavailable';
+/**
+ * `sent`: the results tell what was done. Otherwise nothing was done; `outdated`: because a stream is missing or no longer unused, or a consumer group
+ * has moved; `tooManyGaps`: because the scans could list too many runs of deleted entries.
+ */
+export type CommitOutcome = 'sent' | 'outdated' | 'tooManyGaps' | 'unavailable';
 
 /** The steps of one group. */
 interface Share {
@@ -47,6 +52,7 @@ interface Share {
   readonly streams: readonly number[];
   readonly timed: readonly TimedGroup[];
   readonly unused: readonly number[];
+  readonly scans: readonly PlannedScan[];
   readonly steps: ReadonlyMap<StreamStep, PlacedStep>;
   readonly chunks: readonly (readonly StreamStep[])[];
 }
@@ -67,8 +73,8 @@ export class StreamCommits {
 
   commit(steps: readonly PlacedStep[]): Promise<CommitOutcome> {
     const shares = sharesOf(steps);
-    // Merged transactions share one lock, which could not tell that one of them uses the new stream of another.
-    if (isOneWrite(shares) || shares.some(({ unused }) => unused.length > 0))
+    // Merged transactions share one lock, which could not tell that one of them uses the new stream of another, or whose scans are too long.
+    if (isOneWrite(shares) || shares.some(({ unused, scans }) => unused.length + scans.length > 0))
       return new Commit(this.#host, shares).run();
     return new Promise((resolve) => {
       this.#waiting.push({ steps, resolve });
@@ -104,6 +110,7 @@ function sharesOf(steps: readonly PlacedStep[]): Share[] {
       streams: [...new Set(own.map(({ step }) => step.stream))],
       timed: own.flatMap(({ expects }) => (expects === undefined ? [] : [expects])),
       unused: [...new Set(own.filter(({ expectsUnused }) => expectsUnused).map(({ step }) => step.stream))],
+      scans: own.flatMap(({ scan }) => (scan === undefined ? [] : [scan])),
       steps: new Map(own.map((placed) => [placed.step, placed])),
       chunks: chunksOf(own.map(({ step }) => step)),
     }),
@@ -140,11 +147,12 @@ class Commit {
     return 'sent';
   }
 
-  #lockCommand({ group, streams, timed, unused, chunks }: Share, text: string): StreamLockCommand {
+  #lockCommand({ group, streams, timed, unused, scans, chunks }: Share, text: string): StreamLockCommand {
     const isHome = group === this.#home.group;
     const participants = isHome ? this.#shares.slice(0, -1).map((share) => share.group) : [];
     const home = isHome ? 0 : this.#home.group;
-    return { kind: 'lock', ...this.#id, home, participants, streams, timed, unused, chunks: chunks.length, text };
+    const conditions = { timed, unused, ...(scans.length > 0 && { scans }) };
+    return { kind: 'lock', ...this.#id, home, participants, streams, ...conditions, chunks: chunks.length, text };
   }
 
   /** Locks the streams of a group, and stores its steps there. */
@@ -207,6 +215,7 @@ class Commit {
     const mayBeLocked = this.#shares.length > 1 || this.#home.chunks.length > 1;
     for (const { group } of mayBeLocked ? this.#shares : [])
       this.#host.cluster.pipe(group).twoPhase(this, { kind: 'abort', ...this.#id }, null);
+    if (cause?.code === ResultCode.rejected) return 'tooManyGaps';
     return cause?.code === ResultCode.noQueue || cause?.code === ResultCode.lost ? 'outdated' : 'unavailable';
   }
 }

@@ -1,7 +1,8 @@
 // Finds the offsets of the first or last entries of a range, without those that XDEL has removed. No state.
 
-import type { EntryAnswers } from '../../../cluster/index.ts';
+import { deletedRunsMax, type EntryAnswers, type PlannedScan, type QueueRecord } from '../../../cluster/index.ts';
 import type { EntryRequest, Selection, Span, StreamState } from './api.ts';
+import type { Job } from './rounds.ts';
 
 /** Runs of deleted entries that one request lists. */
 const scannedRunsMax = 4_096;
@@ -13,7 +14,35 @@ export const selectionRequest = ({ bounds, count, isBackwards }: Selection): Ent
   scan: { count: Math.min(count, scannedRunsMax), isBackwards },
 });
 
-/** `state`: the answer to `selectionRequest`. `ask` gets further runs if these do not suffice. The spans are in the order of reading. */
+/** Replaces `selectionRequest` in a transaction. Its answer must be complete, because later steps can remove what a further request would list. */
+export const plannedSelectionRequest = ({ bounds, count, isBackwards }: Selection): EntryRequest<'state'> => ({
+  kind: 'state',
+  bounds,
+  // Without a bound the selection begins at the end of the stream.
+  scan: { count: bounds.length === 0 ? 0 : Math.min(count, deletedRunsMax), isBackwards, isComplete: true },
+});
+
+/** Returns how many runs each `plannedSelectionRequest` of a transaction can list, so that the lock can reject the transaction before any change. */
+export function planScans(streams: ReadonlyMap<Job, QueueRecord | null>): Map<Job, PlannedScan> {
+  const scans = new Map<Job, PlannedScan>();
+  const deletions = new Map<number, number>();
+  for (const [job, stream] of streams) {
+    const { operation } = job;
+    if (stream === null || operation === undefined) continue;
+    const deleted = deletions.get(stream.uid) ?? 0;
+    if (operation.kind === 'delete' || operation.kind === 'acknowledgeAndDelete')
+      deletions.set(stream.uid, deleted + operation.ids.length);
+    if (operation.kind !== 'state' || operation.scan === undefined) continue;
+    const { count, isBackwards } = operation.scan;
+    // The state machine may not know the offset of any other id, and then lists more runs than `count`.
+    const [time = 0] = operation.bounds[Number(isBackwards)] ?? [];
+    const isAtEnd = time === 0 || time === Number.MAX_SAFE_INTEGER;
+    scans.set(job, [stream.uid, isAtEnd ? count : deletedRunsMax, deleted]);
+  }
+  return scans;
+}
+
+/** `state`: the answer to one of the requests above. `ask` gets further runs if these do not suffice. The spans are in the order of reading. */
 export async function selectSpans(
   selection: Selection,
   state: StreamState,

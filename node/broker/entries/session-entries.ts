@@ -34,7 +34,7 @@ import type { StreamReader } from './deliveries.ts';
 import { refusalOf } from './keys.ts';
 import { Records } from './records.ts';
 import { type Done, type Job, Rounds } from './rounds.ts';
-import { selectionRequest, selectSpans } from './selection.ts';
+import { plannedSelectionRequest, selectionRequest, selectSpans } from './selection.ts';
 import { commitTransaction, takePlanned } from './transactions.ts';
 import { Waiting } from './waiting.ts';
 
@@ -44,7 +44,7 @@ const limited = new Set<EntryKind>(['create', 'join', 'deliver', 'repeat', 'clai
 export class SessionEntries implements BrokerEntries {
   readonly #session: SessionContext;
   readonly waiting: Waiting;
-  readonly selectionRequest = selectionRequest;
+  readonly selectionRequest = plannedSelectionRequest;
   readonly #rounds: Rounds;
   readonly #turns = new Turns(readsAtOnceMax);
 

@@ -1,7 +1,13 @@
 // Commits the requests of a Redis transaction before its commands run. Each command then finds the results of its requests in its `Steps`, so a
 // command has the same code inside and outside of a transaction. No state.
 
-import { type EntryOperation, operationStep, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
+import {
+  type EntryOperation,
+  operationStep,
+  type QueueRecord,
+  ResultCode,
+  transactionRunsMax,
+} from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { publicationOf } from '../../message/outgoing.ts';
 import { noted } from '../auditing.ts';
@@ -12,6 +18,7 @@ import type { Planned, Steps } from './api.ts';
 import { fitsOneWrite, type PlacedStep, type Result } from './commits.ts';
 import { type PlannedDelivery, planDeliveries, type StreamReader } from './deliveries.ts';
 import { type Done, type Job, type Rounds, stopsTransaction } from './rounds.ts';
+import { planScans } from './selection.ts';
 
 /** The answers of a transaction are kept until it has ended. Beyond this size in all, only short ones are. */
 const answersLengthMax = 16 * 1024 * 1024;
@@ -63,8 +70,10 @@ export async function commitTransaction(
       length += own;
       results.set(job, length > answersLengthMax && own > shortAnswerLength ? { ...result!, text: tooLong } : result);
     };
+    const scans = planScans(streams);
     const placed = [...streams].flatMap(([job, stream]) => {
       const steps = stream === null ? [] : stepsOf(job, stream, deliveries.get(job), (result) => keep(job, result));
+      if (scans.has(job)) steps[0] = { ...steps[0]!, scan: scans.get(job) };
       return assumedMissing.has(job.key) ? steps.map((step) => ({ ...step, expectsUnused: true })) : steps;
     });
     const inspected = inspectedBeforeClear(jobs);
@@ -78,6 +87,11 @@ export async function commitTransaction(
       await new Promise<void>((resolve) => clock.after(5, resolve));
       continue;
     }
+    if (outcome === 'tooManyGaps')
+      throw new BrokerError(
+        'precondition-failed',
+        `the reads of the transaction could pass more than ${transactionRunsMax} gaps of deleted entries, so nothing was done: send them outside of MULTI, or read from - or + with COUNT`,
+      );
     if (outcome !== 'sent')
       throw new BrokerError(
         'unavailable',

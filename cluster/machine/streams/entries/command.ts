@@ -53,10 +53,18 @@ interface Start {
 }
 
 export interface EntryOperations {
-  /** Finds the first entry that is not before each bound. `scan` lists `count` runs of deleted entries from the first bound, backwards from the second, or from `offset`. */
+  /**
+   * Finds the first entry that is not before each bound. `scan` lists `count` runs of deleted entries from the first bound, backwards from the second,
+   * or from `offset`. With `isComplete` it lists all runs around the first `count` entries; the lock of its transaction bounds that work.
+   */
   state: {
     readonly bounds: readonly EntryId[];
-    readonly scan?: { readonly count: number; readonly isBackwards: boolean; readonly offset?: number };
+    readonly scan?: {
+      readonly count: number;
+      readonly isBackwards: boolean;
+      readonly offset?: number;
+      readonly isComplete?: boolean;
+    };
   };
   /** Keeps so many entries, or those from an offset or an id on. Removes `limit` at most; 0: any number. */
   trim: { readonly keep?: number; readonly offset?: number; readonly id?: EntryId; readonly limit: number };
@@ -230,8 +238,16 @@ const changesReferences = shaped({
   references: (value) => value === 'delete' || value === 'wait',
 });
 
+const isPartialScan = shaped({ count: isFew, isBackwards: isFlag, offset: mayBeCount, isComplete: optional(isFlag) });
+const isCompleteScan = shaped({
+  count: isCount,
+  isBackwards: isFlag,
+  offset: mayBeCount,
+  isComplete: (value) => value === true,
+});
+
 const shapes: { readonly [Kind in EntryKind]: Test } = {
-  state: shaped({ bounds: areIds, scan: optional(shaped({ count: isFew, isBackwards: isFlag, offset: mayBeCount })) }),
+  state: shaped({ bounds: areIds, scan: optional((value) => isPartialScan(value) || isCompleteScan(value)) }),
   trim: shaped({ keep: mayBeCount, offset: mayBeCount, id: mayBeId, limit: isCount }),
   clear: shaped({}),
   acknowledge: shaped({ group, ids: areIds }),

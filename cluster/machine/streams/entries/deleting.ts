@@ -14,6 +14,7 @@ import {
   type EntryOperation,
   type FoundPlace,
   type Obstacle,
+  type OffsetRun,
 } from './command.ts';
 import { DeletedEntries } from './deleted.ts';
 import type { RedisGroup } from './group.ts';
@@ -25,7 +26,9 @@ const crowdedRunsMax = 256;
 /** Runs that a scan adds because it may begin before the entries that the node wants. */
 const inexactScanRuns = 1_024;
 /** Runs of a scan in an entry that has done enough. The node requests the rest. */
-const tiredScanRuns = 128;
+export const tiredScanRuns = 128;
+/** Runs that the complete scans of one transaction may list together. */
+export const transactionRunsMax = 32_768;
 
 /** True if the entry was trimmed or deleted. */
 export const isRemoved = (stream: Stream, offset: number): boolean =>
@@ -99,6 +102,11 @@ function fullnessOf({ stream, isCrowded }: Run, ids: readonly EntryId[]): Obstac
   return ids.some(startsRun) ? { obstacle: 'full', of: runCount < deletedRunsMax ? 'all' : 'deleted' } : null;
 }
 
+function runsToList(run: Run, { count, isComplete }: NonNullable<EntryOperation<'state'>['scan']>, isExact: boolean) {
+  if (isComplete === true) return isExact ? count : deletedRunsMax;
+  return run.isTired ? Math.min(count, tiredScanRuns) : count + (isExact ? 0 : inexactScanRuns);
+}
+
 export function describeDeletions(
   run: Run,
   scan: EntryOperation<'state'>['scan'],
@@ -111,9 +119,18 @@ export function describeDeletions(
   if (scan === undefined) return totals;
   const { offset, isExact } = places[Number(scan.isBackwards)] ?? { offset: stream.next, isExact: true };
   const start = scan.offset ?? (isExact || !scan.isBackwards ? offset : stream.next);
-  const count = run.isTired ? Math.min(scan.count, tiredScanRuns) : scan.count + (isExact ? 0 : inexactScanRuns);
-  const found = (scan.isBackwards ? deleted.runsBefore(start) : deleted.runsFrom(start)).take(count + 1).toArray();
-  const [runs, beyond] = [found.slice(0, count), found[count]];
+  const count = runsToList(run, scan, isExact);
+  // An inexact offset is never too high.
+  const [first, next] = [places[0]?.offset ?? 0, places[1]?.isExact ? places[1].offset : stream.next];
+  const runs: OffsetRun[] = [];
+  let beyond: OffsetRun | undefined;
+  for (const one of scan.isBackwards ? deleted.runsBefore(start) : deleted.runsFrom(start)) {
+    if (runs.length === count || (scan.isBackwards ? one[1] <= first : one[0] >= next)) {
+      beyond = one;
+      break;
+    }
+    runs.push(one);
+  }
   const window = scan.isBackwards
     ? { first: beyond?.[1] ?? 0, next: start, runs: runs.reverse() }
     : { first: start, next: beyond?.[0] ?? stream.next, runs };

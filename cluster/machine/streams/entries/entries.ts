@@ -35,6 +35,11 @@ export class Entries {
     this.#spent = 0;
   }
 
+  /** The present entry has done enough work. */
+  get isTired(): boolean {
+    return this.#spent >= workPerEntry;
+  }
+
   /** Counts the groups and deleted entries of a stream that was restored, or with −1 deleted. */
   count({ redisGroups, deleted }: Stream, sign: 1 | -1): void {
     this.#weight += sign * (deleted?.runCount ?? 0);
@@ -43,7 +48,7 @@ export class Entries {
 
   /** Returns the JSON of the answer. */
   apply(stream: Stream, ranges: Ranges, operation: EntryOperation, now: number): string {
-    const isTired = this.#spent >= workPerEntry;
+    const { isTired } = this;
     const hasRoom = operation.isRetried === true ? this.#spent < workWithRetries : !isTired;
     if (!hasRoom && !isPrompt(operation)) return textOf({ obstacle: 'again' });
     // DEL also applies to the streams that Redis clients cannot read.

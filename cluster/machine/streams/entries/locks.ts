@@ -8,7 +8,8 @@
 // chunk stores no text, and its `lock` and `run` share an entry. If the node's pipe ends, the outcome is found as for queues
 // (`../../shard/two-phase.ts`), and the group's leader runs the remaining chunks from the text.
 //
-// A lock excludes other transactions, and makes operations that read wait. Plain appends, acknowledgements, deletions and trims pass it.
+// A lock excludes other transactions, and makes operations that read wait. Plain appends, acknowledgements, deletions and trims pass it,
+// except for deletions from a stream with very many gaps.
 //
 // State owned: the transactions, and the streams that they have locked.
 
@@ -17,19 +18,24 @@ import { ResultCode } from '../../commands.ts';
 import type { PipeId } from '../../machine.ts';
 import { isCount, isListOf, isNode } from '../../metadata/checks.ts';
 import type { TransactionId } from '../../queue/prepared.ts';
-import { isNumbered, parseByKind, shaped, type Test } from '../../shapes.ts';
+import { isNumbered, optional, parseByKind, shaped, type Test } from '../../shapes.ts';
 import { idFields, type OutcomeCommand, outcomeShapes } from '../../shard/two-phase.ts';
 import type { Stream } from '../stream.ts';
 import { firstEntryOf } from '../trimming.ts';
 import type { EntryKind, EntryOperation } from './command.ts';
+import { tiredScanRuns, transactionRunsMax } from './deleting.ts';
 import { timesFrom } from './ids.ts';
 
 /** The transaction delivers entries of this consumer group, and has the times of the offsets [from, until). */
 export type TimedGroup = readonly [stream: number, group: string, from: number, until: number];
 
+/** A step lists at most `runsMax` runs of deleted entries of this stream, after earlier steps have deleted at most `deletions` entries there. */
+export type PlannedScan = readonly [stream: number, runsMax: number, deletions: number];
+
 /**
- * The result is `inUse` if another transaction has locked one of the streams, `noQueue` if one is missing, `restoring` as for an operation, and `lost`
- * if a consumer group has moved beyond the known times or a stream in `unused` has been used.
+ * The result is `inUse` if another transaction has locked one of the streams or the scans do not fit into this entry, `noQueue` if a stream is missing,
+ * `restoring` as for an operation, `lost` if a consumer group has moved beyond the known times or a stream in `unused` has been used, and `rejected` if
+ * the scans could list more than `transactionRunsMax` runs.
  */
 interface LockCommand extends TransactionId {
   readonly kind: 'lock';
@@ -41,6 +47,7 @@ interface LockCommand extends TransactionId {
   readonly timed: readonly TimedGroup[];
   /** New streams that the transaction's first commands treat as missing. They must never have had an entry, and must have no consumer group. */
   readonly unused: readonly number[];
+  readonly scans?: readonly PlannedScan[];
   readonly chunks: number;
   readonly text: string;
 }
@@ -75,7 +82,10 @@ export interface LockingTransaction {
   readonly pieces: string[];
 }
 
-const passingKinds = new Set<EntryKind>(['trim', 'acknowledge', 'delete', 'acknowledgeAndDelete']);
+const deletingKinds = new Set<EntryKind>(['delete', 'acknowledgeAndDelete']);
+const passingKinds = new Set<EntryKind>(['trim', 'acknowledge', ...deletingKinds]);
+/** With this many runs of deleted entries, deletions wait for a lock: the holder's scans would outgrow their answers. */
+const passingRunsMax = 2 * transactionRunsMax;
 
 const keyOf = ({ node, incarnation, ticket }: TransactionId): string => `${node} ${incarnation} ${ticket}`;
 
@@ -84,12 +94,15 @@ const isUsed = (stream: Stream | undefined): boolean =>
 
 export class StreamLocks {
   readonly #streams: ReadonlyMap<number, Stream>;
+  readonly #isTired: () => boolean;
   readonly #transactions = new Map<string, LockingTransaction>();
   /** By the uid of a stream. */
   readonly #holders = new Map<number, LockingTransaction>();
 
-  constructor(streams: ReadonlyMap<number, Stream>) {
+  /** `isTired`: whether the present entry has done enough work. */
+  constructor(streams: ReadonlyMap<number, Stream>, isTired: () => boolean) {
     this.#streams = streams;
+    this.#isTired = isTired;
   }
 
   get size(): number {
@@ -109,7 +122,8 @@ export class StreamLocks {
    */
   blocks(stream: number, { kind, blockedAt = Number.POSITIVE_INFINITY }: EntryOperation): boolean {
     const holder = this.#holders.get(stream);
-    if (holder === undefined || passingKinds.has(kind)) return false;
+    if (holder === undefined) return false;
+    if (passingKinds.has(kind)) return deletingKinds.has(kind) && this.#runCountOf(stream) >= passingRunsMax;
     return holder.position > 0 || holder.lockedAt <= blockedAt;
   }
 
@@ -161,9 +175,18 @@ export class StreamLocks {
     if (streams.some((uid) => this.isLocked(uid))) return ResultCode.inUse;
     if (command.timed.some((timed) => this.#lacksTimes(timed))) return ResultCode.lost;
     if (command.unused.some((uid) => isUsed(this.#streams.get(uid)))) return ResultCode.lost;
+    let runs = 0;
+    for (const [uid, runsMax, deletions] of command.scans ?? [])
+      runs += Math.min(runsMax, this.#runCountOf(uid) + deletions);
+    if (runs > transactionRunsMax) return ResultCode.rejected;
+    if (runs > tiredScanRuns && this.#isTired()) return ResultCode.inUse;
     const id = { node, incarnation, ticket };
     this.#add({ id, home, participants, state: 'prepared', lockedAt, streams, chunks, position: 0, pieces: [text] });
     return ResultCode.ok;
+  }
+
+  #runCountOf(stream: number): number {
+    return this.#streams.get(stream)?.deleted?.runCount ?? 0;
   }
 
   #lacksTimes([uid, name, from, until]: TimedGroup): boolean {
@@ -219,6 +242,7 @@ const isText: Test = (value) => typeof value === 'string';
 const areNumbered: Test = (value) => isListOf(value, isNumbered);
 const isTimedGroup: Test = (value) =>
   Array.isArray(value) && isNumbered(value[0]) && isText(value[1]) && isCount(value[2]) && isCount(value[3]);
+const isPlannedScan: Test = (value) => isListOf(value, isCount) && (value as unknown[]).length === 3;
 const shapes: { readonly [Kind in StreamLockCommand['kind']]: Test } = {
   lock: shaped({
     ...idFields,
@@ -227,6 +251,7 @@ const shapes: { readonly [Kind in StreamLockCommand['kind']]: Test } = {
     streams: areNumbered,
     timed: (value) => isListOf(value, isTimedGroup),
     unused: areNumbered,
+    scans: optional((value) => isListOf(value, isPlannedScan)),
     chunks: isNumbered,
     text: isText,
   }),

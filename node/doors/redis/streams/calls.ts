@@ -109,12 +109,13 @@ export function spansOf(ids: readonly EntryId[]): Span[] {
 export const chunksOf = (ids: readonly EntryId[], length: number): EntryId[][] =>
   Array.from({ length: Math.ceil(ids.length / length) }, (_, at) => ids.slice(at * length, (at + 1) * length));
 
-/** The ids that have a record in the stream. Their entries may be trimmed or deleted. */
+/** The ids that have a record in the stream. Their entries may be trimmed or deleted. Reads each record at most once. */
 export async function existingIds(stream: EntryStream, ids: readonly EntryId[]): Promise<EntryId[]> {
   const end = (await stream.end()) ?? 0;
   const next = ids.every(([, offset]) => offset < end) ? end : ((await stream.locate([]))?.next ?? 0);
   const found = new Set<string>();
-  for await (const { entries } of stream.read(spansOf(ids.filter(([, offset]) => offset < next))))
+  const byOffset = new Map(ids.filter(([, offset]) => offset < next).map((id) => [id[1], id]));
+  for await (const { entries } of stream.read(spansOf([...byOffset.values()].sort((a, b) => a[1] - b[1]))))
     for (const { time, offset } of entries) found.add(idText([time, offset]));
   return ids.filter((id) => found.has(idText(id)));
 }

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { PartFlag, PublishFlag, ResultCode } from '../../../../cluster/machine/commands.ts';
+import { transactionRunsMax } from '../../../../cluster/machine/streams/entries/deleting.ts';
 import { firstEntryOf } from '../../../../cluster/machine/streams/trimming.ts';
 import { since } from '../../../../cluster/machine/versions.ts';
 import { newMessage } from '../../../support/new-message.ts';
@@ -115,6 +116,13 @@ describe('a transaction on streams', () => {
 
   it('is refused before version 36', () => {
     expect(begun(35).send(lock())).toEqual([refused]);
+  });
+
+  it('locks nothing if its scans could list too many runs of deleted entries', () => {
+    const { send, isBlocked } = begun();
+    const half = [7, 1e6, transactionRunsMax / 2];
+    expect([send(lock({ scans: [half, half, [7, 1, 1]] })), isBlocked()]).toEqual([[ResultCode.rejected], false]);
+    expect(send(lock({ scans: [half, half, [7, 0, 1]] }))).toEqual([]);
   });
 
   it('locks nothing if a stream that it expects to be unused has an entry or a consumer group', () => {

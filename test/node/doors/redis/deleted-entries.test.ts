@@ -1,6 +1,6 @@
 // XDEL and XACKDEL. `test/interop/redis-twin.test.ts` compares XDEL and the reads after it with Redis.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import { type RedisScript, RedisWorld } from '../../../support/redis-world.ts';
@@ -62,8 +62,32 @@ it('reads around more gaps than one request lists, after a restart from a snapsh
   expect(idsOf(await later.ask('XREVRANGE s + -'))).toEqual(kept.toReversed());
   expect(readIds(await later.ask(`XREAD COUNT 2 STREAMS s ${kept[7]}`))).toEqual(kept.slice(8, 10));
   expect(readIds(await later.ask('XREADGROUP GROUP g w COUNT 3 STREAMS s >'))).toEqual(kept.slice(0, 3));
-  expect(await later.ask('XTRIM s MAXLEN 2')).toBe(kept.length - 2);
+  const reads = ['XRANGE s - +', 'XREVRANGE s + -', `XRANGE s ${kept[9]} ${kept[11]}`];
+  // Together these reads could pass more gaps than a transaction may.
+  const tooMany = Array<string>(8).fill('XRANGE s - +');
+  expect(await later.ask('MULTI', 'XTRIM s MAXLEN 2', ...tooMany, 'EXEC')).toEqual(error('EXECABORT.*gaps'));
+  const replies = (await later.ask('MULTI', ...reads, 'XTRIM s MAXLEN 2', 'EXEC')) as Reply[];
+  expect(replies.pop()).toBe(kept.length - 2);
+  expect(replies.map(idsOf)).toEqual([kept, kept.toReversed(), kept.slice(9, 12)]);
   expect(idsOf(await later.ask('XRANGE s - +'))).toEqual(kept.slice(-2));
+});
+
+it('reads around all gaps in a transaction that has used up the work of its log entry', async () => {
+  const { world, client, ids } = await begin(600, { nodes: 1, versions: smallRanges });
+  await world.run(1_000);
+  const { kept = [], deleted = [] } = Object.groupBy(ids, (_, at) => (at % 2 === 0 ? 'kept' : 'deleted'));
+  const deletion = ['XDEL', 's', ...Array<string[]>(14).fill(deleted).flat()];
+  const reads = [`XRANGE s ${kept[200]} + COUNT 2`, `XREVRANGE s ${kept[20]} - COUNT 2`, 'XRANGE s - + COUNT 200'];
+  const replies = (await client.ask('MULTI', deletion, ...reads, 'XTRIM s MAXLEN 1', 'EXEC')) as Reply[];
+  expect(replies.slice(1, -1).map(idsOf)).toEqual([kept.slice(200, 202), [kept[20], kept[19]], kept.slice(0, 200)]);
+});
+
+it('reads a record only once for all ids that name its offset', async () => {
+  const { world, client, ids } = await begin(3);
+  const read = vi.spyOn(world.brokers[1]!.reads, 'read');
+  const wrong = Array.from({ length: 100 }, (_, time) => `${time}-${1 - (time % 2)}`);
+  expect(await client.ask(['XDEL', 's', ...wrong, ids[1]!, ids[1]!])).toBe(1);
+  expect(read).toHaveBeenCalledOnce();
 });
 
 it('delivers the entries behind a long run of deleted ones in closed ranges', async () => {
