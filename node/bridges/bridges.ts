@@ -30,7 +30,11 @@ interface Defined {
 
 const planners = new Map<string, (parameter: ParameterRecord, unsealed: Unsealed<never>, node: BridgeNode) => Plan>([
   [pushComponent, (parameter, unsealed, { cluster }) => planPush(parameter, unsealed, cluster.metadata)],
-  [shovelComponent, (parameter, unsealed, { broker }) => planShovel(parameter, unsealed, broker.clusterId)],
+  [
+    shovelComponent,
+    (parameter, unsealed, { broker, wires }) =>
+      planShovel(parameter, unsealed, broker.clusterId, (place) => wires.isOwnBroker?.(place) === true),
+  ],
 ]);
 
 const stopLookMilliseconds = 10;
@@ -153,7 +157,8 @@ export class Bridges {
     const { metadata } = this.#node.cluster;
     const plan = defined.plan === 'unreadable' ? undefined : defined.plan;
     const queue = plan && metadata.queue(plan.vhost, plan.queue);
-    if (queue !== undefined && plan?.onward !== undefined) this.#onwards.add(queue.uid, plan.onward);
+    const source = plan?.forwarding && metadata.queue(plan.forwarding.vhost, plan.forwarding.queue);
+    if (source !== undefined) this.#onwards.add(source.uid, plan!.forwarding!.onward);
     const anyShard = () =>
       1 + (createHash('sha256').update(defined.key).digest().readUInt32BE() % metadata.firstShards);
     // A bridge whose queue is missing needs a process too, which tells why nothing moves.

@@ -129,6 +129,8 @@ export interface Wire {
 export interface Wires {
   /** Events come after this call has returned. `vhost`: that of the definition. */
   open(place: WirePlace, vhost: string, events: WireEvents): Wire;
+  /** True if the place is an AMQP port of this cluster, as far as that shows without a DNS lookup. Absent: no place is. */
+  isOwnBroker?(place: WirePlace): boolean;
 }
 
 /** Temporary room on the disk: a row of blocks for each owner, who makes one `push` and one `shift` at a time. Callbacks come after their call has returned. */

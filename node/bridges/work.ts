@@ -28,8 +28,8 @@ export interface Plan {
   readonly remoteQueue?: string | undefined;
   /** The work on a stream need not wait for that of the former leader. */
   readonly mayOverlap?: boolean;
-  /** Where all messages of the queue are published again, for as long as the definition stays. */
-  readonly onward?: Onward;
+  /** A queue of this cluster, and where in this cluster all its messages are published again, for as long as the definition stays. */
+  readonly forwarding?: { readonly vhost: string; readonly queue: string; readonly onward: Onward };
   /** Returns a permission or an exchange that is missing, or null. */
   lack(metadata: MetadataView, principal: Principal): Omit<Obstacle, 'state'> | null;
   /** False: messages do not reach the queue yet, so even a paused bridge has work. */
@@ -59,7 +59,7 @@ export interface BareRun {
   readonly progress: Progress;
   /** Returns a session that ends with `session`. Null: it was refused, and the work has failed. */
   sessionIn(vhost: string): BrokerSession | null;
-  /** Returns `Plan.onward` of the cluster's bridges. */
+  /** Returns `Plan.forwarding` of the cluster's bridges. */
   onwards(): Onwards;
   /** Whether a bridge of the cluster has this `Plan.remoteQueue`, or may have it. */
   isInUse(remoteQueue: string): boolean;

@@ -29,6 +29,7 @@ import { brokerPlacesOf, ownBrokerOpener } from './own-broker.ts';
 export interface OpenBridges extends Pick<Bridges, 'start' | 'review' | 'statuses' | 'stop'> {
   refusal(url: URL): string | null;
   wireRefusal(place: Address, vhost: string): string | null;
+  isOwnBroker(place: Address): boolean;
 }
 
 export function createBridges(
@@ -58,10 +59,9 @@ export function createBridges(
   const connections = new Connections(settings['bridges.idle.max']);
   const dialer = new Dialer(guard, connectTo, authorities.value);
   const files = new TlsFiles(settings['bridges.tls.folder'], authorities.value);
-  const wires = createWires(dialer, files, {
-    isAt: (place) => guard.leadsToOwnBroker(place),
-    open: ownBrokerOpener(settings, node),
-  });
+  const isOwnBroker = (place: Place) => guard.isOwnBroker(place);
+  const own = { isAt: (place: Place) => guard.leadsToOwnBroker(place), open: ownBrokerOpener(settings, node) };
+  const wires = { ...createWires(dialer, files, own), isOwnBroker };
   const requests = createRequests({
     dialer,
     connections,
@@ -91,6 +91,7 @@ export function createBridges(
     review: () => bridges.review(),
     statuses: () => bridges.statuses(),
     refusal: (url) => guard.refusal(destinationOf(url)),
+    isOwnBroker,
     wireRefusal(place, vhost) {
       if (!place.own.isCertain && !guard.isOwnBroker(place))
         return guard.refusal(place) ?? (place.tls && files.refusal(place.tls, vhost));

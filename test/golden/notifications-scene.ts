@@ -98,6 +98,7 @@ function clientOf(world: DoorWorld, place: Place) {
     linksMax: 0,
     refusal: () => null,
     wireRefusal: () => null,
+    isOwnBroker: () => false,
   });
   const sqs = { admin, clients, turns, wall, queues: new Queues(admin), rights: new QueueRights(admin) };
   const service = new SnsService(sqs as SqsContext, { pushes: bridges, sealer } as never, snsOptions, 1_024);

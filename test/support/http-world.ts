@@ -84,7 +84,8 @@ const noStatistics = {
 const sealer = new KeySealer('secret');
 const wireRefusal = ({ host }: { readonly host: string }) => (host === 'refused.test' ? 'it is not allowed' : null);
 const refusal = ({ hostname }: URL) => wireRefusal({ host: hostname });
-const bridgeRules = { sealer, bridgesMax: 150, linksMax: 5, refusal, wireRefusal };
+const isOwnBroker = ({ host }: { readonly host: string }) => host === 'own.test';
+const bridgeRules = { sealer, bridgesMax: 150, linksMax: 5, refusal, wireRefusal, isOwnBroker };
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 export const snsOptions = {

@@ -106,7 +106,10 @@ export class PushWorld {
       ...{ cluster, broker, clock, bulkhead, sealer: this.sealer, log: { info: note, warn: note } },
       random: { integer: (bound) => (draws += 7_919) % bound, bytes: (length) => Buffer.alloc(length) },
       requests: { post: (post, done) => (row.alive ? this.#post(node, post, done) : () => {}) },
-      wires: { open: (place, _vhost, events) => this.dial!(place, events, () => row.alive) },
+      wires: {
+        open: (place, _vhost, events) => this.dial!(place, events, () => row.alive),
+        isOwnBroker: ({ host }) => host === 'own.test',
+      },
       blocks: this.blocks,
       dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
       clusterName: () => 'test',

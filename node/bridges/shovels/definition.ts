@@ -152,6 +152,8 @@ export interface ShovelTerms {
   /** Where the shovel first begins in a stream. */
   readonly offset: ArgumentValue;
   readonly onward: Onward;
+  /** Where the messages go if both ends are in this cluster and the shovel has no limit, so that it could be part of a loop. */
+  readonly loopOnward?: Onward;
   readonly target: QueueEnd | null;
   readonly properties: MessageProperties;
   readonly addsHistory: boolean;

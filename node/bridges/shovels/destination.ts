@@ -19,7 +19,7 @@ import { heldAmong, type Limited, limitsOf, roomIn } from '../../broker/publish/
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
-import { courseOf } from './circles.ts';
+import { type Course, courseOf } from './circles.ts';
 import type { ShovelTerms } from './definition.ts';
 import type { Hindrance, Pending } from './ends.ts';
 
@@ -55,6 +55,22 @@ export const unreachable: Obstacle = {
 export const unmeasured: Hindrance = { ...unreachable, until: 'measured' };
 
 export const copiesOf = ({ route }: Routed): number => route.shards.reduce((sum, { queues }) => sum + queues.length, 0);
+
+export function loopErrorOf(course: Course, routingKey: string): Hindrance | null {
+  if (course === 'round')
+    return blocked(
+      'change',
+      `a message with the routing key '${routingKey}' would come back to it, and go round for ever`,
+      'pause or change a shovel of the circle, or a binding',
+    );
+  if (course === 'unknown')
+    return blocked(
+      'change',
+      'later shovels lead to more queues than bridges.shovel.circle.queues.max, so it cannot tell whether its next message would go round',
+      'raise that setting, or pause a later shovel',
+    );
+  return null;
+}
 
 export class Destination {
   /** The room counts for the next choice, however long the shovel waits for its turn. */
@@ -139,26 +155,16 @@ export class Destination {
   #findWay(publish: PublishRequest, ways: Map<Publication, Way>): Way | Hindrance {
     const { cluster, options } = this.#run.node;
     const { metadata } = cluster;
-    const { onward, limit, from } = this.#terms;
+    const { loopOnward } = this.#terms;
     const { publication } = publish;
     const routed = this.#channel.route(publication, publish.properties, publish.traits);
     if (routed instanceof BrokerError) return blocked('change', routed.detail, byItself);
     const { route } = routed;
     const unroutable = route.shards.length === 0 ? this.#unroutable(publication, route) : null;
     if (unroutable !== null) return unroutable;
-    const course = limit === 'never' && from === null ? courseOf(this.#run, onward, publish, route) : 'open';
-    if (course === 'round')
-      return blocked(
-        'change',
-        `a message with the routing key '${publication.routingKey}' would come back to it, and go round for ever`,
-        'pause or change a shovel of the circle, or a binding',
-      );
-    if (course === 'unknown')
-      return blocked(
-        'change',
-        'later shovels lead to more queues than bridges.shovel.circle.queues.max, so it cannot tell whether its next message would go round',
-        'raise that setting, or pause a later shovel',
-      );
+    const course = loopOnward === undefined ? 'open' : courseOf(this.#run, loopOnward, publish, route);
+    const loop = loopErrorOf(course, publication.routingKey);
+    if (loop !== null) return loop;
     const held = heldAmong(metadata, route.shards);
     if (held !== undefined) return blocked('time', `'${held.name}' is being restored`, byItself);
     const way = { routed, copies: copiesOf(routed), limited: [] as Limited[], stream: null as QueueRecord | null };

@@ -9,6 +9,7 @@ import { type ShovelTerms, type StoredShovel, shovelTerms } from './definition.t
 import { type Feed, shovelFeed } from './feed.ts';
 import { LocalSource } from './local-source.ts';
 import { findLack, missingExchange } from './needs.ts';
+import { type OwnBrokerTest, withoutOwnHosts } from './own-ends.ts';
 import { RemoteSource } from './remote-source.ts';
 import { Shovel } from './shovel.ts';
 
@@ -16,18 +17,28 @@ export function planShovel(
   parameter: ParameterRecord,
   { definition, userUid }: Unsealed<StoredShovel>,
   clusterId: string,
+  isOwnBroker: OwnBrokerTest,
 ): Plan {
-  const terms = shovelTerms(definition);
-  const { source, onward, limit, from, to } = terms;
+  const local = shovelTerms({ ...definition, ...withoutOwnHosts(definition, isOwnBroker) });
+  const canLoop = local.from === null && local.to === null && local.limit === 'never';
+  const terms = { ...shovelTerms(definition), ...(canLoop && { loopOnward: local.onward }) };
+  const { source, from } = terms;
+  const { user, paused: isPaused = false } = definition;
+  const forwardingOf = (queue: string) =>
+    canLoop && !isPaused && { forwarding: { vhost: local.source.vhost, queue, onward: local.onward } };
   if (from !== null) {
     const feed = shovelFeed(parameter, terms, clusterId);
-    return { ...planPull(parameter, terms, userUid, () => feed), remoteQueue: feed.unbind && feed.queue };
+    const forwarding = forwardingOf(terms.binding === null ? local.source.name : feed.queue);
+    return {
+      ...planPull(parameter, terms, userUid, () => feed),
+      remoteQueue: feed.unbind && feed.queue,
+      ...forwarding,
+    };
   }
-  const { user, paused: isPaused = false } = definition;
   const binding = ownBinding(terms);
   return {
     ...{ parameter, vhost: source.vhost, queue: source.name, target: '', user, userUid, isPaused, mayOverlap: true },
-    ...(!isPaused && limit === 'never' && to === null && { onward }),
+    ...forwardingOf(source.name),
     ...(source.arguments !== null && { withoutQueue: (run) => declareSource(run, terms) }),
     readsQueue: true,
     ownQueue: definition['own-queue'],

@@ -8,14 +8,19 @@
 
 import { partBytesMax, type Timer } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
+import { publicationOf } from '../../message/outgoing.ts';
+import { readHeaders } from '../../message/properties.ts';
 import { bodyOf, readKey } from '../../message/stored.ts';
+import type { Publication } from '../../message/types.ts';
 import { backoff } from '../backoff.ts';
 import { Connection } from '../remote/connection.ts';
 import { Peer, type PeerConnection } from '../remote/peer.ts';
 import { ensureQueue, expectExchange, expectQueue } from '../remote/topology.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
+import { courseOf } from './circles.ts';
 import type { ShovelTerms } from './definition.ts';
+import { loopErrorOf } from './destination.ts';
 import type { Course, Intake, Outlet, Pending, Presence, Source } from './ends.ts';
 
 interface Flight {
@@ -256,11 +261,13 @@ export class Publisher implements Outlet {
   #send(intake: Intake): void {
     const connection = this.#connection;
     if (connection === null || connection.alarm !== null) return;
+    const checked = new Set<Publication>();
     while (this.#flights.size < this.#window && this.#bytes < this.#run.node.options.windowBytes) {
       const message = intake.pending[intake.sent];
       if (message === undefined) return;
-      if (message.fault !== null || intake.isParked) {
-        this.#refusal = message.fault ?? this.#source.unpark();
+      const fault = message.fault ?? this.#loopError(message, checked);
+      if (fault !== null || intake.isParked) {
+        this.#refusal = fault ?? this.#source.unpark();
         return;
       }
       if (message.isHollow) return this.#source.park();
@@ -269,6 +276,21 @@ export class Publisher implements Outlet {
       this.#flights.set(connection.publish(message.publish), { message, isReturned: false });
       this.#bytes += message.bytes;
     }
+  }
+
+  /** For a destination that is this cluster's own address. `checked`: the publications of which no message can come back. */
+  #loopError({ publish }: Pending, checked: Set<Publication>): Obstacle | null {
+    const { loopOnward: onward } = this.#terms;
+    if (onward === undefined || checked.has(publish.publication)) return null;
+    // The publication does not have the address of an AMQP 1.0 destination.
+    const { exchange = publish.publication.exchange, routingKey = publish.publication.routingKey } = onward;
+    const headers = () => readHeaders(publish.properties);
+    const route = this.#run.node.cluster.metadata.route(onward.vhost, exchange, routingKey, headers);
+    if (route === undefined) return null;
+    const publication = publicationOf(exchange, routingKey, false);
+    const course = courseOf(this.#run, onward, { ...publish, publication }, route);
+    if (course === 'open' && !route.dependsOnHeaders) checked.add(publish.publication);
+    return loopErrorOf(course, routingKey);
   }
 
   #retryLater(intake: Intake): void {

@@ -32,7 +32,10 @@ export interface ManagedNode extends RequestNode {
   /** The doors for connections. */
   readonly listeners: readonly Listener[];
   /** The bridges of this process. `refusal`: why the guard refuses an address, as far as that needs no lookup, and what to do. */
-  readonly bridges: { review(): void; statuses(): BridgeStatus[] } & Pick<BridgeRules, 'refusal' | 'wireRefusal'>;
+  readonly bridges: { review(): void; statuses(): BridgeStatus[] } & Pick<
+    BridgeRules,
+    'refusal' | 'wireRefusal' | 'isOwnBroker'
+  >;
 }
 
 /** From now on the node also answers what the management APIs of other nodes ask. */
@@ -71,6 +74,7 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
     linksMax: settings['bridges.links.max'],
     refusal: (url) => node.bridges.refusal(url),
     wireRefusal: (place, vhost) => node.bridges.wireRefusal(place, vhost),
+    isOwnBroker: (place) => node.bridges.isOwnBroker(place),
   });
   answerReviews(admin, () => node.bridges.review());
   answerForBridges(admin, () => node.bridges.statuses());

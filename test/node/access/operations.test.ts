@@ -194,6 +194,7 @@ async function serve(): Promise<void> {
     linksMax: 0,
     refusal: () => null,
     wireRefusal: () => null,
+    isOwnBroker: () => false,
   });
   management = new Management(context, authentication, { clients, publishLimits: limits, sealer, registry });
   port = await freeHttpPort();

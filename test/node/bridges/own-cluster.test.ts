@@ -21,6 +21,23 @@ describe('a shovel whose URI leads to its own cluster', () => {
     expect([world.state('q'), world.net.sockets.size]).toEqual([{ ready: 0, unsettled: 0 }, 0]);
   });
 
+  it.each(['src-uri', 'dest-uri'])('makes no copies if a binding leads back to its source, with %s', async (field) => {
+    const world = await start();
+    await world.exchange('loop');
+    const client = world.client();
+    const bindingOf = (name: string) =>
+      ({ source: 'loop', destination: { kind: 'queue', name }, routingKey: '#', arguments: {} }) as const;
+    await client.declare('far');
+    for (const name of ['q', 'far']) await client.ask((reply) => client.channel.bind(bindingOf(name), reply));
+    await world.publish(['a']);
+    await world.shovel({ [field]: 'amqp://own.test', 'dest-queue': undefined, 'dest-exchange': 'loop' });
+    await world.run(4_000);
+    expect([world.state('far').ready, world.status()!.reason]).toEqual([0, expect.stringContaining('would come back')]);
+    await client.ask((reply) => client.channel.unbind(bindingOf('q'), reply));
+    await world.run(6_000);
+    expect(await world.bodies('far')).toEqual(['a']);
+  });
+
   it('needs the right password', async () => {
     const world = await start();
     await world.publish(['a']);

@@ -17,6 +17,7 @@ import { BrokerError } from '../../../base/errors.ts';
 import { linksIn } from '../../../bridges/federation/links.ts';
 import { type Inherited, partsOf, seal, type Unsealed, unseal } from '../../../bridges/sealed.ts';
 import { type ShovelTerms, type StoredShovel, shovelTerms } from '../../../bridges/shovels/definition.ts';
+import type { OwnBrokerTest } from '../../../bridges/shovels/own-ends.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Principal } from '../../../broker/api.ts';
 import * as f from '../../http-kit/fields.ts';
@@ -34,6 +35,7 @@ export interface BridgeRules {
   readonly linksMax: number;
   readonly refusal: UrlRefusal;
   readonly wireRefusal: WireRefusal;
+  readonly isOwnBroker: OwnBrokerTest;
 }
 
 type Opened = Unsealed<BridgeDefinition>;
@@ -59,7 +61,7 @@ export class BridgeStore {
     this.#reviews = new BridgeReviews(admin);
     this.#kinds = {
       [pushComponent]: pushKind(admin, rules.refusal),
-      [shovelComponent]: shovelKind(admin, argumentsBytesMax, rules.wireRefusal),
+      [shovelComponent]: shovelKind(admin, argumentsBytesMax, rules.wireRefusal, rules.isOwnBroker),
       [upstreamComponent]: upstreamKind(admin, rules.wireRefusal, () => this.links().links),
     };
   }

@@ -1,6 +1,7 @@
 // Checks the fields of a shovel, as far as that needs no cluster. Errors name the field, and repeat no URI, which can have a password. Pure.
 
 import { type ShovelDefinition, shovelTerms } from '../../../bridges/shovels/definition.ts';
+import { type OwnBrokerTest, withoutOwnHosts } from '../../../bridges/shovels/own-ends.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isReplyName } from '../../../broker/replies.ts';
 import { offsetArgument } from '../../../broker/streams/offsets.ts';
@@ -180,20 +181,32 @@ function limitProblem(definition: ShovelDefinition): string | null {
     if (given !== 'never' && given !== 'queue-length' && !(Number.isSafeInteger(given) && given >= 0))
       return `${field} must be never, queue-length or a whole number from 0`;
   }
-  const { source, binding, onward, limit, from, to: remote } = shovelTerms({ ...definition, serial: '' });
+  const { limit, from } = shovelTerms({ ...definition, serial: '' });
   if (from !== null && limit !== 'never' && offsetArgument in (definition['src-consumer-args'] ?? {}))
     return `src-delete-after is not for the stream of another broker, which ${offsetArgument} means: leave it out`;
+  return loopProblem(definition);
+}
+
+/** Returns the problem of a shovel that feeds its own source through an address of this cluster, or null. */
+export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBrokerTest): string | null {
+  const problem = loopProblem(withoutOwnHosts(definition, isOwnBroker));
+  return 'dest-address' in definition ? problem && `dest-address ${loopAdvice}` : problem;
+}
+
+const loopAdvice =
+  'leads back to the source, so messages would go round for ever: name another one, or set src-delete-after';
+
+function loopProblem(definition: ShovelDefinition): string | null {
+  const { source, binding, onward, limit, from, to: remote } = shovelTerms({ ...definition, serial: '' });
   const isOneVhost =
     from && remote ? from.uris.some((uri) => remote.uris.includes(uri)) : source.vhost === onward.vhost;
   if (limit !== 'never' || !isOneVhost) return null;
-  const advice =
-    'leads back to the source, so messages would go round for ever: name another one, or set src-delete-after';
   if (from?.terminus || remote?.terminus)
-    return definition['src-address'] === definition['dest-address'] ? `dest-address ${advice}` : null;
+    return definition['src-address'] === definition['dest-address'] ? `dest-address ${loopAdvice}` : null;
   const { exchange, routingKey } = binding ?? { exchange: '', routingKey: source.name };
   // Only for a binding is it known how the messages were published.
   const { exchange: to = binding?.exchange, routingKey: key = binding?.routingKey } = onward;
   if (to !== exchange || key !== routingKey) return null;
   const field = definition['dest-queue'] === undefined ? 'dest-exchange' : 'dest-queue';
-  return `${field} ${advice}`;
+  return `${field} ${loopAdvice}`;
 }

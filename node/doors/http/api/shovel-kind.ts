@@ -14,6 +14,7 @@ import {
   storedShovel,
 } from '../../../bridges/shovels/definition.ts';
 import { findLack } from '../../../bridges/shovels/needs.ts';
+import type { OwnBrokerTest } from '../../../bridges/shovels/own-ends.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { readFilter } from '../../../broker/streams/filter.ts';
 import { offsetArgument, offsetsAllowed, readOffset } from '../../../broker/streams/offsets.ts';
@@ -25,7 +26,7 @@ import type { BridgeKind } from './bridge-kind.ts';
 import { hidePasswords, hostsOf, isReal, urisRefusal, type WireRefusal } from './broker-uris.ts';
 import { partitionsMisfit } from './push-kind.ts';
 import { hidden } from './push-secrets.ts';
-import { argumentFields, readShovelFields, shovelUserIn } from './shovel-fields.ts';
+import { argumentFields, ownLoopProblem, readShovelFields, shovelUserIn } from './shovel-fields.ts';
 
 const storedFields: readonly string[] = [
   'serial',
@@ -40,6 +41,7 @@ export const shovelKind = (
   admin: Administration,
   argumentsBytesMax: number,
   refusalOf: WireRefusal,
+  isOwnBroker: OwnBrokerTest,
 ): BridgeKind<StoredShovel> => ({
   title: 'Shovel',
   since: 'shovels',
@@ -98,7 +100,7 @@ export const shovelKind = (
     const { from, to } = shovelTerms(definition);
     const check = (field: string, end: Remote | null) =>
       end && urisRefusal(field, end.uris, vhost, refusalOf, end.isOwn);
-    return check('src-uri', from) ?? check('dest-uri', to);
+    return check('src-uri', from) ?? check('dest-uri', to) ?? ownLoopProblem(definition, isOwnBroker);
   },
   shown(definition, hasSecrets) {
     const tables = argumentFields.filter((field) => field in definition);

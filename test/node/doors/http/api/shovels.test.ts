@@ -27,6 +27,7 @@ beforeAll(async () => {
   await call('PUT', 'topics/%2F/parts', { partitions: 2 });
 });
 
+const own = 'amqp://own.test';
 const toAddress = { 'dest-protocol': 'amqp10', 'dest-uri': 'amqp://other.test', 'dest-address': 'a', 'dest-queue': '' };
 const fromAddress = { 'src-protocol': 'amqp10', 'src-uri': 'amqp://other.test', 'src-address': 'a', 'src-queue': '' };
 
@@ -59,6 +60,12 @@ describe('the definition of a shovel', () => {
     [{ 'dest-queue': '', 'dest-exchange': 'inner' }, "dest-exchange: 'inner' is internal"],
     [{ 'dest-queue': 'q' }, 'dest-queue leads back'],
     [{ ...ofExchange, 'dest-queue': null }, 'dest-exchange leads back'],
+    [{ 'src-uri': own, 'dest-queue': 'q' }, 'dest-queue leads back'],
+    [{ 'src-uri': own, 'dest-uri': `${own}/%2F`, 'dest-queue': 'q' }, 'dest-queue leads back'],
+    [{ 'dest-uri': 'amqp://other.test', 'dest-protocol': 'local', 'dest-queue': 'q' }, 'dest-queue leads back'],
+    [{ ...ofExchange, 'src-uri': own, 'dest-queue': null }, 'dest-exchange leads back'],
+    [{ ...toAddress, 'dest-uri': own, 'dest-address': '/queues/q' }, 'dest-address leads back'],
+    [{ ...fromAddress, 'src-uri': own, 'src-address': '/queues/to' }, 'dest-queue leads back'],
     [{ 'src-delete-after': -1 }, 'src-delete-after must be never'],
     [{ 'prefetch-count': true }, 'prefetch-count must be a whole number'],
     [{ 'dest-publish-properties': { priority: 256 } }, 'properties.priority must be'],
@@ -78,6 +85,10 @@ describe('the definition of a shovel', () => {
     const { status, body } = await put(more);
     expect([status, body.reason, stored()]).toEqual([400, expect.stringContaining(reason), undefined]);
     expect(body.reason).not.toContain('SECRET');
+  });
+
+  it("can have one queue name at both ends if the cluster's own address names another vhost", async () => {
+    expect((await put({ 'src-uri': `${own}/far`, 'dest-queue': 'q' })).status).toBe(201);
   });
 
   it('reads back as it was written, without empty fields and passwords', async () => {
