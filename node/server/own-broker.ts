@@ -12,11 +12,12 @@ import { listenAddresses } from '../settings/ports.ts';
 
 /** The service is created when the first bridge needs it. */
 export function ownBrokerOpener(settings: Settings, node: Omit<ServingNode, 'host'>): OwnBroker['open'] {
-  // A URI without a host logs in by EXTERNAL, whichever mechanisms the clients may use.
+  // A URI without a host logs in by EXTERNAL, whichever mechanisms the clients may use. Its user is the subject of the wire's certificate.
   const mechanisms = [...settings['amqp.login.mechanisms'], 'EXTERNAL'];
+  const own: Settings = { ...settings, 'amqp.login.mechanisms': mechanisms, 'tls.login.name': 'subject' };
   let created: Promise<Listener> | undefined;
   return async (access, events) => {
-    created ??= amqpDoor.open({ ...settings, 'amqp.login.mechanisms': mechanisms }, { ...node, host: '' });
+    created ??= amqpDoor.open(own, { ...node, host: '' });
     const listener = await created;
     return openOwnWire(node.clock, (socket) => listener.accept(socket, { hasTls: false }), access, events);
   };

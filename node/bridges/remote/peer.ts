@@ -9,7 +9,7 @@ import type { BareRun } from '../work.ts';
 import { Amqp10Connection } from './amqp10-connection.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEvents } from './transport.ts';
-import { type Address, amqp10Address, localAddress, type Remote, readAddress } from './uris.ts';
+import { type Address, type Amqp10Address, amqp10Address, localAddress, type Remote, readAddress } from './uris.ts';
 
 export type PeerConnection = Connection | Amqp10Connection;
 
@@ -68,14 +68,15 @@ export class Peer {
     this.#latest?.fail('was left');
   }
 
-  #addressOf(uri: string): Address | string {
+  #addressOf(uri: string): Address | Amqp10Address | string {
     const { user, tags } = this.#run.principal;
     const { defaultVhost, terminus, isOwn = false } = this.#remote;
-    const address = localAddress(uri, user, defaultVhost) ?? readAddress(uri, defaultVhost);
-    if (typeof address === 'string') return address;
-    const { mechanism } = terminus === undefined ? address : amqp10Address(uri, address);
+    const read = localAddress(uri, user, defaultVhost) ?? readAddress(uri, defaultVhost);
+    if (typeof read === 'string') return read;
+    const address = terminus === undefined ? read : amqp10Address(uri, read);
     // Everybody knows the first password of `guest`. A policymaker must not gain that user's permissions by writing `localhost`.
-    const isLocalClient = (mechanism !== 'ANONYMOUS' && address.user === user) || tags.includes('administrator');
+    const isLocalClient =
+      (address.mechanism !== 'ANONYMOUS' && address.user === user) || tags.includes('administrator');
     const isCertain = address.own.isCertain || isOwn || this.#ownUris.has(uri);
     return { ...address, own: { ...address.own, isCertain, isLocalClient } };
   }
@@ -104,9 +105,9 @@ export class Peer {
       },
     };
     this.#latest =
-      terminus === undefined
-        ? new Connection(this.#run, address, events)
-        : new Amqp10Connection(this.#run, amqp10Address(uri, address), terminus, events);
+      'hostname' in address
+        ? new Amqp10Connection(this.#run, address, terminus!, events)
+        : new Connection(this.#run, address, events);
   }
 
   #closed(obstacle: Obstacle, began: number): void {

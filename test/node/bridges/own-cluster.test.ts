@@ -2,8 +2,28 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import type { Arguments } from '../../../cluster/index.ts';
+import { createWires } from '../../../node/bridges/outbound/wires.ts';
+import { ownBrokerOpener } from '../../../node/server/own-broker.ts';
+import { defaultSettings } from '../../../node/settings/index.ts';
+import { strictBulkhead } from '../../support/bulkhead.ts';
 import { numbers } from '../../support/push-world.ts';
 import { directions, other, startRemote } from '../../support/remote-world.ts';
+import { quietLog } from '../doors/amqp/harness.ts';
+
+it('logs a bridge without a host in as its user, whichever field names the users of certificates', async () => {
+  const world = await startRemote();
+  const { clock, random } = world.memory;
+  const broker = world.brokers[1]!;
+  const login = vi.spyOn(broker, 'login');
+  const node = { clock, random, broker, bulkhead: strictBulkhead(), log: quietLog };
+  const open = ownBrokerOpener({ ...defaultSettings(), 'tls.login.name': 'dns' }, node);
+  const wires = createWires(null as never, null as never, { isAt: async () => true, open });
+  world.dial = (place, events) => wires.open(place, '/', events);
+  await world.upstream({ uri: 'amqp:///elsewhere' });
+  await world.policy('q');
+  await world.until(() => login.mock.calls.length > 0);
+  expect(login.mock.calls[0]!.slice(0, 2)).toEqual(['ann', null]);
+});
 
 describe('a shovel whose URI leads to its own cluster', () => {
   async function start() {
