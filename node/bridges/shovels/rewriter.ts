@@ -25,8 +25,8 @@ import { encodeHeaders, withHistory } from './headers.ts';
 const historyHeader = 'x-shovelled';
 const timeHeader = 'x-shovelled-timestamp';
 const hopsHeader = 'x-shovelled-hops';
-/** Another broker would act on these again: route to further queues, or drop a message for the id of an earlier one. */
-const spentHeaders = ['CC', repeatHeader, servedHeader];
+/** Another broker would act on these again: route to further queues, drop a message for the id of an earlier one, or delay it. */
+const spentHeaders = ['CC', repeatHeader, servedHeader, 'x-opt-delivery-delay'];
 const scan = new PropertyScan();
 const crossing = new FieldPicker([hopsHeader, ...spentHeaders]);
 const firstHop = longField(hopsHeader, 1);

@@ -89,6 +89,21 @@ it('keeps the ordered group of an AMQP 1.0 message', () => {
   expect(traits?.wishes?.group).toBe('customer-7');
 });
 
+it('does not make another broker delay a message again', async () => {
+  const world = await startRemote();
+  const to = { 'dest-protocol': 'amqp10', 'dest-uri': other, 'dest-address': '/queues/far' } as const;
+  await world.shovel({ ...to, 'dest-queue': undefined });
+  const annotations = [
+    encodeValues([
+      { type: 'symbol', value: 'x-opt-delivery-delay' },
+      { type: 'long', value: 60_000 },
+    ]),
+  ];
+  const sent = storeParts({ ...new StoredSections(amqp10).partsWithout(new Set()), annotations });
+  const found = await shovelled(world, [sent]);
+  expect(found.map((stored) => stored.includes('x-opt-delivery-delay'))).toEqual([false]);
+});
+
 it('removes a deduplication id from the application properties on the way to another broker', async () => {
   const world = await startRemote();
   const to = { 'dest-protocol': 'amqp10', 'dest-uri': other, 'dest-address': '/queues/far' } as const;
