@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer';
 import { BrokerError } from '../../base/errors.ts';
 import type { ArgumentValue } from '../../broker/api.ts';
-import { delayHeader } from '../../message/extras.ts';
+import { delayHeader, repeatHeader } from '../../message/extras.ts';
 import { type MessageProperties, propertyKinds } from '../../message/fields.ts';
 import { type BodyType, expiryTimeOf, jmsGroupHeader, stompBodyType, stompMarks } from '../../message/jms.ts';
 import { expirationMillisecondsMax } from '../../message/properties.ts';
@@ -34,8 +34,12 @@ export const frameHeaders: ReadonlySet<string> = new Set([
   ...['subscription', 'ack', 'redelivered'],
 ]);
 
+/** The delivery times of ActiveMQ Classic and Artemis, in milliseconds since 1970. */
+const timeHeaders = ['AMQ_SCHEDULED_TIME', '_AMQ_SCHED_DELIVERY'];
+
 /** The headers that `propertiesOf` compares with the clock. */
-export const hasTimes = (headers: Headers): boolean => headers.has('expires') || headers.has('AMQ_SCHEDULED_TIME');
+export const hasTimes = (headers: Headers): boolean =>
+  headers.has('expires') || timeHeaders.some((name) => headers.has(name));
 
 /** As in ActiveMQ, a frame without `content-length` is a text. A JMS client could not read a text that is not UTF-8. */
 export function bodyTypeOf({ headers, body }: Frame): BodyType {
@@ -62,6 +66,8 @@ export function propertiesOf(given: Headers, bodyType: BodyType, now: number): M
   // Artemis shows the group under this name, and so its clients may send it.
   if (headers.has('_AMQ_GROUP_ID') && !headers.has(jmsGroupHeader))
     headers.set(jmsGroupHeader, headers.get('_AMQ_GROUP_ID')!);
+  const duplicateId = shortIn(headers, '_AMQ_DUPL_ID');
+  if (duplicateId && !headers.has(repeatHeader)) headers.set(repeatHeader, duplicateId);
   const expires = expiryTimeOf(headers.get('expires'));
   if (expires !== null && !headers.has('expiration'))
     headers.set('expiration', `${Math.min(Math.max(0, expires - now), expirationMillisecondsMax)}`);
@@ -98,12 +104,12 @@ function takeDelay(headers: Headers, now: number): number {
   for (const name of ['AMQ_SCHEDULED_REPEAT', 'AMQ_SCHEDULED_CRON'])
     if (!['', '0'].includes(headers.get(name) ?? ''))
       throw new BrokerError('not-implemented', `the header '${name}' is not available: a message is delayed only once`);
-  const [delay, time] = ['AMQ_SCHEDULED_DELAY', 'AMQ_SCHEDULED_TIME'].map((name) => {
+  const [delay, classicTime, artemisTime] = ['AMQ_SCHEDULED_DELAY', ...timeHeaders].map((name) => {
     const value = integerIn(headers, name, 0);
     headers.delete(name);
     return value;
   });
-  return delay ?? (time ?? 0) - now;
+  return delay ?? (classicTime ?? artemisTime ?? 0) - now;
 }
 
 /** Leaves out tables, lists and bytes, which STOMP cannot write. */

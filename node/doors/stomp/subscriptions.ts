@@ -86,6 +86,13 @@ export class Subscriptions {
     const mode = headers.get('ack') ?? 'auto';
     const ack = ackModes.find((known) => known === mode);
     if (ack === undefined) throw invalid('ack', mode, `must be one of ${ackModes.join(', ')}`);
+    const transformation = headers.get('transformation');
+    if (transformation?.startsWith('jms-') && transformation !== 'jms-byte')
+      throw invalid(
+        'transformation',
+        transformation,
+        'Warren does not convert bodies: remove the header, and let the JMS producer send JSON or XML in a TextMessage',
+      );
     const selection = selectorIn(headers, destinations, this.#client.service.options.selectorLimits);
     const terms = consumerTerms(headers, this.#client.service.options.prefetch);
     const id = shortIn(headers, 'id');

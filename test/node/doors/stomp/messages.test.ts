@@ -90,6 +90,17 @@ describe('headers', () => {
     await script.do('SEND', late!.headers, late!.body);
     expect(await script.heard()).toEqual(['late']);
   });
+
+  it('of Artemis delay a message and drop its duplicates', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await world.connect();
+    await script.do('SUBSCRIBE', { id: 1, destination });
+    await script.do('SEND', { destination, _AMQ_SCHED_DELIVERY: world.cluster.clock.wall() + 3_000 }, 'late');
+    for (const body of ['first', 'duplicate']) await script.do('SEND', { destination, _AMQ_DUPL_ID: 'a' }, body);
+    expect(await script.heard()).toEqual(['first']);
+    await world.run(3_000);
+    expect(await script.heard()).toEqual(['late']);
+  });
 });
 
 describe('a body', () => {
@@ -190,6 +201,7 @@ it.each([
   ['SEND', { destination, ['n'.repeat(256)]: '' }, 'has over 255 bytes'],
   ['SEND', { destination, AMQ_SCHEDULED_CRON: '* * * * *' }, "'AMQ_SCHEDULED_CRON' is not available"],
   ['SEND', { destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
+  ['SUBSCRIBE', { id: 1, destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
   ['SEND', { destination, transaction: 't' }, 'send BEGIN first'],
   ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1', browser: true }, "'selector' is not available for a browser"],
   [
