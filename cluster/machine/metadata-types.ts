@@ -63,6 +63,8 @@ export interface MetadataView extends TenantsView {
   bindingsTo(vhost: string, kind: 'queue' | 'exchange', name: string): Iterable<BindingRecord>;
   /** True if exactly this binding exists. Arguments are compared by value. */
   isBound(binding: BindingRecord): boolean;
+  /** True if a client's queue is bound to this topic exchange with exactly this pattern, and any arguments. */
+  hasPattern(vhost: string, exchange: string, pattern: string): boolean;
   nodes(): Iterable<NodeRecord>;
   /** True if this is the node's latest incarnation, and not fenced. */
   isOpen(node: number, incarnation: number): boolean;

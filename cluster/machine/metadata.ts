@@ -759,6 +759,9 @@ export class MetadataMachine implements Machine, MetadataView {
   isBound(binding: BindingRecord): boolean {
     return this.#topology.isBound({ ...binding, arguments: shareEmpty(binding.arguments) });
   }
+  hasPattern(vhost: string, exchange: string, pattern: string): boolean {
+    return this.#topology.hasPattern(vhost, exchange, pattern);
+  }
 
   nodes(): Iterable<NodeRecord> {
     return this.#nodes.values();

@@ -55,7 +55,7 @@ const prefixes = [
 const prefixOf = (text: string) => prefixes.find(([prefix]) => text.startsWith(prefix));
 
 /** RabbitMQ's older addresses encode only the slash. */
-const withSlashes = (text: string): string => text.replaceAll('%2F', '/');
+export const withSlashes = (text: string): string => text.replaceAll('%2F', '/');
 const decoders = { name: withSlashes, literal: withSlashes, encoded: percentDecoded, raw: (text: string) => text };
 
 /** `hasLiteralUse`: the text is also an ordinary name in RabbitMQ, so the error says how to write that. */
@@ -119,7 +119,9 @@ export function parseAddress(given: string, stated: DestinationType | null = nul
   const slash = rest.indexOf('/');
   const parts = kind === 'exchange' && slash >= 0 ? [rest.slice(0, slash), rest.slice(slash + 1)] : [rest];
   if (syntax === 'encoded' && parts.at(-1)!.includes('/')) return 'has a slash in a name: write it as %2F';
-  const [name, key] = parts.map((part) => decoders[syntax](part));
+  // RabbitMQ has neither form of a JMS topic, and the durable subscriptions of JMS clients are bound with the name as it is written.
+  const isJmsTopic = kind === 'topic' && !prefix.startsWith('/');
+  const [name, key] = isJmsTopic ? parts : parts.map((part) => decoders[syntax](part));
   if (name == null || key === null) return 'has an invalid percent-encoding';
   if (!isShort(name) || !isShort(key ?? '')) return 'has a name or key of more than 255 bytes';
   const common = { type, prefix, rest };

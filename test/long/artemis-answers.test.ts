@@ -36,11 +36,7 @@ const differences: readonly (readonly [page: string, row: string, pattern: RegEx
     /^from stomp (N::q|queue:\/\/N\.#) .*: subscription rejected, /,
   ],
   ['amqp10', '`address::queue`, and wildcards for queues', /^from amqp queue:\/\/N\.# .*: subscription rejected, /],
-  [
-    'stomp',
-    '`MULTICAST` with `/queue/`, or with a wildcard and no prefix',
-    /^from stomp (N\.#|\/queue\/N) MULTICAST .*: subscription rejected, /,
-  ],
+  ['stomp', '`MULTICAST` with `/queue/`', /^from stomp \/queue\/N MULTICAST .*: subscription rejected, /],
   ['stomp', 'the header that shows the group', /\.groupHeader: JMSXGroupID, _AMQ_GROUP_ID$/],
   ['stomp', 'a message without an expiry or a priority', /\.(expires: absent, 0|priority: absent, 4)$/],
   ['stomp', 'a JMS text in STOMP 1.2', /^text (from amqp to stomp|through Qpid JMS .*) \.isText: true, false$/],

@@ -526,6 +526,15 @@ export class Topology {
     return known !== undefined && isLive(known);
   }
 
+  hasPattern(vhost: string, exchange: string, pattern: string): boolean {
+    const source = this.vhosts.get(vhost)?.exchanges.get(exchange);
+    const found: Binding[] = [];
+    // A pattern matches itself.
+    source?.matcher?.match(pattern, () => ({}), found);
+    const isOfClient = ({ queue }: Binding) => queue !== undefined && !source!.vhost.own.has(queue);
+    return found.some((binding) => binding.routingKey === pattern && isLive(binding) && isOfClient(binding));
+  }
+
   /** Restores a queue from a snapshot. Uids must ascend. Call `endHome` for ended homes afterwards. */
   restoreQueue(record: QueueRecord, vhost: Vhost | undefined): void {
     const { uid, shard, home } = record;

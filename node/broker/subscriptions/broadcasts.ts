@@ -21,15 +21,8 @@ export const routeOf = ({ broker, vhost }: SessionContext, routingKey: string): 
   broker.cluster.metadata.route(vhost, broadcastExchange, routingKey, noHeaders, []) ?? { shards: [] };
 
 /** True if a queue is bound to `amq.topic` with exactly this pattern. */
-export function isBound(session: SessionContext, pattern: string): boolean {
-  const { metadata } = session.broker.cluster;
-  const hasIt = (uid: number) => {
-    const { vhost, name } = metadata.queueByUid(uid)!;
-    return [...metadata.bindingsTo(vhost, 'queue', name)].some(({ routingKey }) => routingKey === pattern);
-  };
-  // A pattern matches itself.
-  return routeOf(session, pattern).shards.some(({ queues }) => queues.some(hasIt));
-}
+export const isBound = ({ broker, vhost }: SessionContext, pattern: string): boolean =>
+  broker.cluster.metadata.hasPattern(vhost, broadcastExchange, pattern);
 
 /** Returns the processes that get these broadcasts. */
 export const processesOf = (metadata: MetadataView, hubs: Route['shards']): number[] =>

@@ -9,7 +9,9 @@ import {
   parseAddress,
   readAddress,
   splitComposite,
+  withSlashes,
 } from '../../message/addresses.ts';
+import { topicPrefix } from '../../message/amqp10/addresses.ts';
 import { directReplyTo } from '../../message/properties.ts';
 import { type Headers, malformed, quoted } from './frames.ts';
 import { invalid } from './headers.ts';
@@ -60,7 +62,9 @@ export const wrongDestination = (text: string, problem: string) =>
 function destinationOf(text: string, stated: DestinationType | null, names: KnownNames): Destination {
   const address = readAddress(text, stated, names);
   if (typeof address === 'string') throw wrongDestination(text, address);
-  const { kind, key, prefix } = address;
+  const { kind, prefix } = address;
+  // In STOMP a topic without a prefix is the same as with `/topic/`.
+  const key = prefix === '' && kind === 'exchange' ? withSlashes(address.rest) : address.key;
   if (key === null && kind !== 'exchange') throw wrongDestination(text, 'must have a name after its prefix');
   const type = destinationTypeOf(address);
   if (stated !== null && type !== null && type !== stated)
@@ -97,6 +101,7 @@ export function replyToText(replyTo: string, stated: DestinationType | null = nu
   const address = parseAddress(replyTo, stated);
   if (typeof address === 'string' || (address.prefix === '' && stated === null)) return `/reply-queue/${replyTo}`;
   const type = destinationTypeOf(address);
+  if (type === 'topic' && address.key!.includes('%2F')) return topicPrefix + address.key;
   if (type !== null) return `/${type}/${address.rest}`;
   return address.prefix === '/queues/' ? `/reply-queue/${address.key}` : address.prefix + address.rest;
 }

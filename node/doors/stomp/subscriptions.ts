@@ -15,7 +15,7 @@ import type { LastingSubscription } from '../../broker/subscriptions/api.ts';
 import { patternOf } from '../../message/addresses.ts';
 import { SelectiveArgument } from '../../message/filters/bindings.ts';
 import { ackModes, type Deliveries, type Subscription } from './deliveries.ts';
-import { type Destination, destinationsOf, hasSlashes, routingTypeIn, wrongDestination } from './destinations.ts';
+import { type Destination, destinationsOf, hasSlashes, routingTypeIn } from './destinations.ts';
 import { type Frame, type Headers, malformed } from './frames.ts';
 import { flagIn, invalid, isShort, required, shortIn } from './headers.ts';
 import {
@@ -124,13 +124,7 @@ export class Subscriptions {
     const isNamedTopic = hasSubscriptionName(headers) && !text.startsWith('/') && !text.includes('://');
     const stated = routingTypeIn(headers, 'subscription-type') ?? (isNamedTopic ? 'topic' : null);
     const { service, subscriber } = this.#client;
-    const destinations = destinationsOf(text, stated, service.options.destinationsMax, subscriber);
-    if (destinations.some((one) => isBareTopic(one) && /(^|\.)[*>#](\.|$)/.test(one.key)))
-      throw wrongDestination(
-        text,
-        'has a wildcard and no prefix, so it would miss the messages of senders that write no prefix: use /topic/NAME to subscribe and to send',
-      );
-    return destinations;
+    return destinationsOf(text, stated, service.options.destinationsMax, subscriber);
   }
 
   #attachQueue(

@@ -156,7 +156,9 @@ function replyAddressOf(replyTo: string, isStomp: boolean) {
   const isName = typeof parsed === 'string' || (parsed.prefix === '' && (!isStomp || replyTo.startsWith('amq.')));
   if (isName) return { address: addressOfQueue(replyTo), type: null };
   const type = parsed.rest.startsWith('/') ? null : destinationTypeOf(parsed);
-  return { address: type === null ? replyTo : (type === 'topic' ? topicPrefix : queuePrefix) + parsed.rest, type };
+  if (type !== 'topic') return { address: type === null ? replyTo : queuePrefix + parsed.rest, type };
+  // Nothing is decoded after `topic://`, and a leading slash there would begin another prefix.
+  return { address: topicPrefix + (parsed.key!.startsWith('/') ? replyTo : parsed.key), type };
 }
 
 /** Returns the encoded value of each header. Leaves the result of its scan in `scan`. */

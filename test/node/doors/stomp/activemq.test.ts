@@ -4,6 +4,8 @@ import rhea from 'rhea';
 import { describe, expect, it } from 'vitest';
 import { composite } from '../../../../node/amqp-wire/amqp10-composites.ts';
 import { createAmqpServer } from '../../../../node/doors/amqp/server.ts';
+import { replyToText } from '../../../../node/doors/stomp/destinations.ts';
+import { parseAddress } from '../../../../node/message/addresses.ts';
 import { Script as AmqpScript } from '../../../support/amqp10-world.ts';
 import { sourceOf } from '../../../support/jms-script.ts';
 import { StompWorld } from '../../../support/stomp-world.ts';
@@ -62,7 +64,41 @@ describe('an address', () => {
     await stomp.do('SEND', { destination: 'q' });
     expect(await ask('SUBSCRIBE', { destination: 'q', ...multicast })).toContain('a queue has that name');
     expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain('a queue has that name');
-    expect(await ask('SUBSCRIBE', { destination: 'u.#', ...multicast })).toContain('has a wildcard and no prefix');
+  });
+
+  it('without a prefix can have a wildcard if it is MULTICAST', async () => {
+    const { stomp } = await scene();
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'u.#', ...multicast });
+    await stomp.do('SEND', { destination: 'u.a', 'destination-type': 'MULTICAST' }, 'a');
+    await stomp.do('SEND', { destination: '/topic/u.b' }, 'b');
+    expect(await stomp.heard()).toEqual(['a', 'b']);
+  });
+
+  it('without a prefix is a queue if only another exchange has a binding with that key', async () => {
+    const { world, stomp } = await scene();
+    const other = world.other();
+    await other.declare('audit');
+    for (const [source, routingKey] of [
+      ['amq.topic', '#'],
+      ['amq.direct', 'jobs'],
+    ] as const) {
+      const binding = { source, destination: { kind: 'queue', name: 'audit' }, routingKey, arguments: {} } as const;
+      await other.ask((reply) => other.channel.bind(binding, reply));
+    }
+    await stomp.do('SEND', { destination: 'jobs' });
+    expect(await world.ready('jobs')).toBe(1);
+  });
+
+  it('of a JMS topic keeps %2F, which is a slash in the topics of STOMP', async () => {
+    const { jms, stomp } = await scene();
+    await stomp.do('SUBSCRIBE', { id: 1, destination: '/topic/a/b' });
+    const link = await jms.receiver('topic://a%2Fb');
+    await stomp.do('SEND', { destination: '/topic/a%2Fb' }, 'path');
+    await stomp.do('SEND', { destination: 'a%2Fb', 'destination-type': 'MULTICAST' }, 'bare');
+    await stomp.do('SEND', { destination: 'topic://a%2Fb' }, 'JMS');
+    expect([await stomp.heard(), (await link.drain()).length]).toEqual([['path', 'bare'], 1]);
+    expect(parseAddress('a%2Fb', 'topic')).toMatchObject({ key: 'a%2Fb' });
+    expect(replyToText('topic://a%2Fb')).toBe('topic://a%2Fb');
   });
 
   it('without a prefix is a topic for a durable subscription with a name', async () => {
