@@ -166,7 +166,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const api = await openFailingApi(rabbit(), ['/api/connections'], 500, [1]);
     context.onTestFinished(api.stop);
     const { errors } = await startMigrate(api.url, http, [...flags, ...shortTimeout]).ended;
-    context.expect(errors).toContain('answers with status 500; it is asked again');
+    context.expect(errors).toContain('answers with status 500; retrying');
   });
 
   test.concurrent('asks again when the management API fails for a moment', async (context) => {
@@ -174,7 +174,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('jobs', {}, numbers(5));
     const api = await openFailingApi(rabbit(), ['/api/connections', '/api/definitions']);
     context.onTestFinished(api.stop);
-    const errors = context.expect.stringContaining('answers with status 500; it is asked again');
+    const errors = context.expect.stringContaining('answers with status 500; retrying');
     context.expect(await startMigrate(api.url, http, flags).ended).toMatchObject({ code: 0, errors });
     context.expect(await textsHere('jobs')).toEqual(numbers(5));
   });

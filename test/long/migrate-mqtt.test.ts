@@ -168,7 +168,11 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     await until(() => command.errors().includes('retained MQTT messages copied'), 60_000);
     await retain(old, 'changes', 'second');
     await retain(old, 'is/deleted', '');
+    await retain(old, 'is/new', 'late');
+    await until(() => command.out().includes('still connected'), 60_000);
     await old.endAsync();
+    await until(() => command.errors().includes(`waiting for a new ${file}`), 60_000);
+    writeFileSync(file, await rabbit.shell(listCommand));
     const { code, out, errors } = await command.ended;
     expect(code, out + errors).toBe(0);
 
@@ -182,7 +186,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
       ),
     ).toEqual({
       ...{ 'news/1': 'subscribed q1', 'küche/v1.2/temp': '21 q1', large: '1000000 q1' },
-      ...{ changes: 'second q1', 'newer/here': 'newer q1', qos0: 'x q0' },
+      ...{ changes: 'second q1', 'is/new': 'late q1', 'newer/here': 'newer q1', qos0: 'x q0' },
     });
     expect(found['küche/v1.2/temp']!.properties).toMatchObject(properties);
     expect(found['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeLessThan(1_000);

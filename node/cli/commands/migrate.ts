@@ -48,6 +48,7 @@ interface ConnectionRow {
   readonly name: string;
   /** Missing until the client has named it. */
   readonly vhost?: string | null;
+  readonly protocol?: string;
   readonly client_properties?: { readonly connection_name?: string; readonly client_id?: string };
 }
 
@@ -172,6 +173,7 @@ class Migration {
     await this.#target.requireRelease();
     await this.#import('missing');
     for (const line of (await this.#retained?.copy()) ?? []) this.#noteOnce(line);
+    this.#noteOnce('ready: clients can move to Warren now');
     this.#activeAt = this.#unsureAt = performance.now();
     for (let failingSince: number | null = null; ;) {
       const before = this.#moves.moved;
@@ -181,7 +183,7 @@ class Migration {
       } catch (error) {
         failingSince ??= performance.now();
         if (!isTransient(error) || performance.now() - failingSince > address.timeoutMilliseconds) throw error;
-        this.#noteOnce(`${error.message}; it is asked again`);
+        this.#noteOnce(`${error.message}; retrying`);
         // A client may have come and gone unseen.
         this.#unsureAt = performance.now();
       }
@@ -205,7 +207,10 @@ class Migration {
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
     const absent = this.#noticeAbsent(survey);
     survey.pending.push(...delayed, ...absent);
-    const clients = await this.#clients();
+    const connections = await this.#connections();
+    const clients = connections.map(clientNameOf);
+    if (connections.some(({ protocol }) => protocol?.includes('MQTT') !== false))
+      await this.#retained?.markListOutdated();
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
     this.#tell(survey, clients);
@@ -225,9 +230,11 @@ class Migration {
       pending.length === 0
         ? quietMilliseconds >= ageMilliseconds
         : wereTried && idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
-    const isEnd = isDue && absent.length === 0;
-    if (isEnd) await this.#finish(survey, pending, clients.length);
-    return isEnd;
+    if (!isDue || absent.length > 0) return false;
+    const missingList = isOnce || clients.length > 0 ? null : (this.#retained?.missingList ?? null);
+    if (missingList === null) await this.#finish(survey, pending, clients.length);
+    else this.#noteOnce(missingList);
+    return missingList === null;
   }
 
   /** Returns a line for each queue that the list lacks but may still exist, and names those that may have expired. */
@@ -320,15 +327,14 @@ class Migration {
     return without(there, { queues: brief.filter((queue) => counts.get(queue)?.consumers !== 0) });
   }
 
-  /** Returns RabbitMQ's clients in the wanted virtual hosts, without this command. */
-  async #clients(): Promise<readonly string[]> {
-    const columns = 'name,vhost,client_properties.connection_name,client_properties.client_id';
+  /** Returns RabbitMQ's connections in the wanted virtual hosts, without those of this command. */
+  async #connections(): Promise<readonly ConnectionRow[]> {
+    const columns = 'name,vhost,protocol,client_properties.connection_name,client_properties.client_id';
     const wanted = this.#call.given.text('vhost');
     const rows = await this.#there.read<readonly ConnectionRow[]>('/api/connections', { columns });
     return rows
       .filter(({ vhost }) => wanted === undefined || (vhost ?? wanted) === wanted)
-      .map(({ name, client_properties: properties }) => properties?.connection_name ?? properties?.client_id ?? name)
-      .filter((name) => name !== this.#moves.name);
+      .filter((row) => clientNameOf(row) !== this.#moves.name);
   }
 
   /** Prints the progress. `clients` null: unknown. */
@@ -398,6 +404,9 @@ class Migration {
     );
   }
 }
+
+const clientNameOf = ({ name, client_properties: properties }: ConnectionRow): string =>
+  properties?.connection_name ?? properties?.client_id ?? name;
 
 const readDefinitions = (api: Api) => api.read<Definitions>('/api/definitions');
 

@@ -1,45 +1,49 @@
-// Remembers, across runs, which retained messages and MQTT subscriptions `warren migrate` has copied into one virtual host. A copy is not repeated while
-// its original is unchanged, because a client may have deleted it here.
+// Remembers, across runs, what `warren migrate` has copied of one virtual host's MQTT state. A copy is not repeated while its original is unchanged,
+// because a client may have deleted it here.
 //
 // The record is itself a retained message. It is therefore deleted together with the copies, such as after a rehearsal.
 //
-// State owned: a hash of each copied item's content, by a hash of its name.
+// State owned: a hash of each item's content, by kind and name.
 
 import { hash } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
 
 export const recordTopic = '$SYS/migrate/copied';
-/** Characters of base64. Both are multiples of four, so the entries joined together are base64 too. */
-const [nameLength, contentLength] = [12, 8];
 
-const hashOf = (value: unknown, length: number): string =>
-  hash('sha256', JSON.stringify(value), 'base64').slice(0, length);
+/** `list`: a version of the file `--retained-topics` that is known to be outdated. */
+type Kind = 'retained' | 'session' | 'list';
+
+const hashOf = (content: unknown): string => hash('sha256', JSON.stringify(content), 'base64').slice(0, 8);
 
 export class CopyRecord {
   readonly #write: (payload: string) => Promise<void>;
-  readonly #entries = new Map<string, string>();
+  readonly #entries: Map<string, string>;
   #isChanged = false;
 
+  /** `saved`, and the payload for `write`, are in base64. `saved` is empty before the first copy. */
   constructor(saved: string, write: (payload: string) => Promise<void>) {
     this.#write = write;
-    for (let at = 0; at < saved.length; at += nameLength + contentLength)
-      this.#entries.set(
-        saved.slice(at, at + nameLength),
-        saved.slice(at + nameLength, at + nameLength + contentLength),
-      );
+    this.#entries = new Map(saved === '' ? [] : JSON.parse(`${gunzipSync(Buffer.from(saved, 'base64'))}`));
   }
 
-  has(name: unknown, content: unknown): boolean {
-    return this.#entries.get(hashOf(name, nameLength)) === hashOf(content, contentLength);
+  has(kind: Kind, name: string, content: unknown): boolean {
+    return this.#entries.get(`${kind} ${name}`) === hashOf(content);
   }
 
-  add(name: unknown, content: unknown): void {
-    this.#isChanged ||= !this.has(name, content);
-    this.#entries.set(hashOf(name, nameLength), hashOf(content, contentLength));
+  names(kind: Kind): string[] {
+    return [...this.#entries.keys()]
+      .filter((key) => key.startsWith(`${kind} `))
+      .map((key) => key.slice(kind.length + 1));
+  }
+
+  add(kind: Kind, name: string, content: unknown): void {
+    this.#isChanged ||= !this.has(kind, name, content);
+    this.#entries.set(`${kind} ${name}`, hashOf(content));
   }
 
   async save(): Promise<void> {
     if (!this.#isChanged) return;
     this.#isChanged = false;
-    await this.#write([...this.#entries].flat().join(''));
+    await this.#write(gzipSync(JSON.stringify([...this.#entries])).toString('base64'));
   }
 }

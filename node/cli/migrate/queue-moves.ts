@@ -22,7 +22,6 @@ import {
   dropsBursts,
   expiryOf,
   hasDeadLetters,
-  hasExpiry,
   labelOf,
   needsRequests,
   type QueueRow,
@@ -35,6 +34,8 @@ import { type MigrateTarget, type OnFull, QueueLeft, TooLarge, usesPerExpiry } f
 const workers = 4;
 /** Moving pauses after this time, so that new queues, policies and bindings are noticed during a long backlog; sooner if a queue is urgent. */
 const moveMillisecondsMax = { usual: 30_000, urgent: 3_000 };
+/** Each round's count keeps a classic queue alive. One with a longer `expires`, such as an MQTT session, needs no shorter rounds. */
+const urgentExpiryMilliseconds = 3_600_000;
 /** The most moves that wait for room. Each keeps a connection and its messages in flight. */
 const blockedMax = 32;
 /** What the first moved message with a mark means for the operator. */
@@ -92,7 +93,9 @@ export class QueueMoves {
 
   /** Whether the queue loses messages that wait too long for their move. */
   readonly isUrgent = (queue: QueueRow): boolean =>
-    hasExpiry(queue) || ((dropsBursts(queue) || this.#canExpire(queue)) && !hasDeadLetters(queue));
+    needsRequests(queue) ||
+    expiryOf(queue) < urgentExpiryMilliseconds ||
+    ((dropsBursts(queue) || this.#canExpire(queue)) && !hasDeadLetters(queue));
 
   /** Whether an empty queue needs a turn now, so that it does not expire there. */
   readonly needsTurn = (queue: QueueRow): boolean =>

@@ -44,7 +44,7 @@ export async function compareSessions(
   const [unchanged, changed] = [new Set<string>(), new Map<string, CopyRecord>()];
   for (const queue of sessions) {
     const [label, record] = [labelOf(queue), await recordOf(queue.vhost)];
-    if (present.has(label) && record.has({ label }, contentOf(label))) unchanged.add(label);
+    if (present.has(label) && record.has('session', label, contentOf(label))) unchanged.add(label);
     else changed.set(label, record);
   }
   const imported = bindingsIn(here).filter(
@@ -59,7 +59,7 @@ export async function compareSessions(
     wanted: { ...there, bindings },
     ended: bindingsIn(missingDefinitions({ bindings: imported }, { bindings }, undefined)),
     async record() {
-      for (const [label, record] of changed) record.add({ label }, contentOf(label));
+      for (const [label, record] of changed) record.add('session', label, contentOf(label));
       for (const record of new Set(changed.values())) await record.save();
     },
   };

@@ -154,7 +154,7 @@ export class MigrateTarget {
     this.#keptAlive.add(label);
     this.#note(
       isMqttSession(queue)
-        ? 'the expiry interval of each offline MQTT session starts again in this cluster when this command ends'
+        ? 'offline MQTT sessions do not expire while this command runs. Their full expiry interval begins when it ends'
         : `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
@@ -245,7 +245,7 @@ export class MigrateTarget {
         if (isTransient(error)) return null;
         throw error;
       });
-      if (answer === null) this.#note(`no answer from ${this.#here.name}; it is asked again`);
+      if (answer === null) this.#note(`no answer from ${this.#here.name}; retrying`);
       else if (answer.status < 300 || answer.status === notFound) return answer;
       else if (laterStatus.includes(answer.status))
         this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
