@@ -107,41 +107,59 @@ export function differentDefinitions(
 }
 
 /** Describes what the operator must know before clients move. */
-export function warningsOf(there: Definitions, here: Definitions, vhost: string | undefined): readonly string[] {
+export const warningsOf = (there: Definitions, here: Definitions, vhost: string | undefined): readonly string[] =>
+  migrationNotesOf(there, here, vhost).map(({ what, step }) => `${what}. ${step}`);
+
+/** Returns the warnings of `warningsOf`, each with its step apart. */
+export function migrationNotesOf(there: Definitions, here: Definitions, vhost: string | undefined): Note[] {
   const wanted = missingDefinitions(there, {}, vhost);
   const hashing = itemsOf(wanted, 'exchanges').filter(({ type }) => hashingTypes.includes(type));
   const known = byName(here, 'vhosts');
   const vhosts = itemsOf(wanted, 'vhosts').filter((item) => known.has(nameOf('vhosts', item)));
   return [
-    ...hashing.map(
-      (one) =>
-        `exchange '${one.name}' in '${one.vhost}' sends most keys to other queues here: to keep the order of a key, start its publishers here only when the moved messages are consumed`,
-    ),
-    ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(warningsOfBridge),
-    ...differentDefinitions({ vhosts }, here, vhost, '').map(
-      (line) => `${line}: make it equal now, or clients that declare a queue without a type are refused here`,
-    ),
+    ...hashing.map((one) => ({
+      what: `exchange '${one.name}' in '${one.vhost}' sends most keys to other queues in Warren`,
+      step: 'To keep the order of each key, start its publishers in Warren only after the moved messages are consumed.',
+    })),
+    ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(notesOfBridge),
+    ...differentDefinitions({ vhosts }, here, vhost, '').map((what) => ({
+      what,
+      step: 'Change it in Warren now, or Warren rejects clients that declare a queue without a type.',
+    })),
   ];
 }
 
-function warningsOfBridge(bridge: Item): string[] {
+function notesOfBridge(bridge: Item): Note[] {
   const value = Object(bridge.value);
-  const texts = [
-    isCounting(bridge)
-      ? 'deletes itself after some messages, so its copy here is paused: let it finish there, then delete the copy'
-      : isRemote(bridge)
-        ? 'connects to another broker, so its copy here is paused: check its URIs, and resume it when its clients move; then delete it there'
-        : 'still runs there: delete it there when its publishers have moved and its source is empty',
-  ];
+  const notes: Note[] = [];
+  const add = (what: string, step: string) =>
+    notes.push({ what: `${bridge.component} '${bridge.name}' in '${bridge.vhost}' ${what}`, step });
+  if (isCounting(bridge))
+    add(
+      'deletes itself after a number of messages, so its copy in Warren is paused',
+      'Let it finish in the old broker, then delete the copy.',
+    );
+  else if (isRemote(bridge))
+    add(
+      'has a host in a URI, so its copy in Warren is paused',
+      'If a URI names the old broker, change it in the copy. When its clients move, resume the copy and delete the original.',
+    );
+  else
+    add(
+      'runs in both brokers after the import',
+      'Delete it in the old broker when its publishers have moved and its source is empty.',
+    );
   if (isShovel(bridge) && !value['dest-queue'] && !value['dest-unroutable'])
-    texts.push(
-      'waits here at a message that no queue takes: to drop those as RabbitMQ does, set dest-unroutable to drop',
+    add(
+      'stops at an unroutable message in Warren',
+      'To drop such messages as RabbitMQ does, set dest-unroutable to drop.',
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
-    texts.push(
-      `may bring along its queue amq.gen-… at '${value['src-exchange']}', which nobody reads here: delete that afterwards`,
+    add(
+      `may have a queue amq.gen-… at '${value['src-exchange']}', which is imported and has no consumer in Warren`,
+      'Delete that queue after the migration.',
     );
-  return texts.map((text) => `${bridge.component} '${bridge.name}' in '${bridge.vhost}' ${text}`);
+  return notes;
 }
 
 /** A shovel that ends would count from the beginning here, and take other messages. A bridge with a host would compete with its original, or feed the old broker. */
@@ -161,6 +179,12 @@ export function whyPaused(bridge: Item): string | null {
   return isRemote(bridge)
     ? `${what}, because it connects to another broker: resume it only if the old cluster does not run it any more`
     : null;
+}
+
+export interface Note {
+  readonly what: string;
+  /** What the operator should do about it. */
+  readonly step: string;
 }
 
 const isShovel = ({ component }: Item): boolean => component === 'shovel';

@@ -1,14 +1,8 @@
 // What behaves differently in Warren than in a RabbitMQ with given definitions and plugins, for `warren migrate --check`. PURE.
 
-import type { Definitions } from './definitions.ts';
+import type { Definitions, Note } from './definitions.ts';
 import { matchPolicies, type PolicyRow } from './policies.ts';
 import { dropsBursts, hasExpiry, isMqttSession, labelOf, type QueueRow } from './queue-rules.ts';
-
-export interface Note {
-  readonly what: string;
-  /** What the operator should do about it. */
-  readonly step: string;
-}
 
 const namesMax = 10;
 
@@ -47,17 +41,17 @@ const has = (queue: QueueRow, setting: string): boolean =>
 const queueRules: readonly (Note & { readonly selects: (queue: QueueRow) => boolean })[] = [
   {
     selects: (queue) => queue.type === 'quorum' && !has(queue, 'delivery-limit'),
-    what: 'RabbitMQ 4 drops or dead-letters a message after 20 failed deliveries, and Warren redelivers it without a limit. Quorum queues without a delivery limit',
+    what: 'These quorum queues have no delivery limit, so Warren redelivers a failing message forever, while RabbitMQ 4 drops or dead-letters it after 20 deliveries',
     step: 'If you rely on that limit, set delivery-limit in a policy for these queues.',
   },
   {
     selects: (queue) => queue.type === 'classic' && has(queue, 'max-priority'),
-    what: 'A returned message regains its position within its priority, and no longer goes to the front. Priority queues',
+    what: 'In these priority queues, a requeued message returns to its original position within its priority, and not to the front',
     step: 'Check consumers that reject a message and expect it back at once.',
   },
   {
     selects: (queue) => !isMqttSession(queue) && queue.type !== 'stream' && (dropsBursts(queue) || hasExpiry(queue)),
-    what: 'Moved messages arrive in bursts, and their time to live starts again. Queues with a TTL, an expiry or a length limit',
+    what: 'These queues have a TTL, an expiry or a length limit, and the migration moves messages in bursts and restarts their time to live',
     step: 'If these queues must drop nothing, lift the limits on both brokers during the migration.',
   },
   {

@@ -37,6 +37,10 @@ export const importedRowOf = (queue: QueueRow): QueueRow => ({ ...queue, name: i
 
 export const isMqttSession = ({ name }: QueueRow): boolean => isSessionQueue(name);
 
+/** RabbitMQ has up to two queues for one session. */
+export const countSessions = (queues: readonly QueueRow[]): number =>
+  new Set(queues.filter(isMqttSession).map(({ vhost, name }) => `${vhost}\0${importedQueueOf(name)}`)).size;
+
 export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${vhost}'`;
 
 /** Returns the values that the queue's arguments and its policies give to a setting. */

@@ -551,7 +551,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const command = startMigrate(there, here, ['--vhost', 'warned', '--statistics-age', '600']);
     context.onTestFinished(() => void command.kill('SIGKILL'));
     await until(() => command.out().includes('messages moved'), 60_000);
-    await context.expect.poll(command.errors).toMatch(/'spread' in 'warned' sends most keys to other queues here/);
+    await context.expect.poll(command.errors).toMatch(/'spread' in 'warned' sends most keys to other queues in Warren/);
     await context.expect.poll(command.errors).toMatch(/'warned': this cluster has other default_queue_type/);
   });
 

@@ -237,7 +237,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     );
     const { moves, differences, blocked } = JSON.parse(stdout);
     expect([code, blocked]).toMatchObject([1, [{ what: expect.stringContaining("vhost 'closed' cannot be read") }]]);
-    expect(moves).toContain(`queues: ${deviceCount + 2}`);
+    expect(moves).toContain(`persistent MQTT sessions: ${deviceCount + 2}`);
     expect(JSON.stringify(differences)).toMatch(/Set mqtt.port.*--retained-topics/);
     expect(await askApi(http, 'GET', 'definitions')).toEqual(before);
   }, 120_000);

@@ -3,17 +3,18 @@
 // A node checks the definitions with the code that imports them, and the configuration is read with the code that starts a node. So the report cannot
 // differ from what a migration does.
 
-import { existsSync } from 'node:fs';
-import { basename } from 'node:path';
+import { existsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { CommandExit } from '../../base/exit-codes.ts';
 import { decodeText } from '../../base/text.ts';
 import { readConfig } from '../../config/sources.ts';
 import type { ImportCheck } from '../../http-answers/index.ts';
 import { openSource } from '../../migration/amqp-source.ts';
-import { type Definitions, missingDefinitions, warningsOf } from '../../migration/definitions.ts';
-import { differencesOf, type Note, named, pluginDifferencesOf, rowsOf } from '../../migration/differences.ts';
-import { isMqttSession, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
+import { type Definitions, migrationNotesOf, missingDefinitions, type Note } from '../../migration/definitions.ts';
+import { differencesOf, named, pluginDifferencesOf, rowsOf } from '../../migration/differences.ts';
+import { countSessions, isMqttSession, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { listCommand } from '../../migration/retained-topics.ts';
+import type { Key, Settings } from '../../settings/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call } from '../command.ts';
 import { usageError } from '../errors.ts';
@@ -24,9 +25,8 @@ import { listQueues } from './queue-survey.ts';
 import { withoutSettings, withScratchNode } from './scratch-node.ts';
 
 const checkMilliseconds = 600_000;
-const beforeClients = 'Act on this before you move the clients.';
 /** The settings that open Warren's listeners, by RabbitMQ's names of the protocols. */
-const listenerSettings: Readonly<Record<string, string>> = {
+const listenerSettings: Readonly<Record<string, Key>> = {
   'amqp/ssl': 'amqp.tls.port',
   https: 'http.tls.port',
   mqtt: 'mqtt.port',
@@ -40,6 +40,14 @@ const listenerSettings: Readonly<Record<string, string>> = {
   'http/prometheus': 'prometheus.port',
   'https/prometheus': 'prometheus.tls.port',
 };
+/** The listeners that RabbitMQ's plugins open without any configuration. */
+const pluginListeners = new Map([
+  ['rabbitmq_mqtt', ['mqtt']],
+  ['rabbitmq_web_mqtt', ['mqtt', 'http/web-mqtt']],
+  ['rabbitmq_stomp', ['stomp']],
+  ['rabbitmq_web_stomp', ['stomp', 'http/web-stomp']],
+  ['rabbitmq_prometheus', ['http/prometheus']],
+]);
 
 export async function checkMigration(call: Call): Promise<number> {
   const { words, given, environment, printer } = call;
@@ -60,8 +68,12 @@ class Check {
   readonly blocked: Note[] = [];
   readonly #call: Call;
   #hasDefinitions = false;
+  #hasSessions = false;
   /** Null: no configuration was read. */
-  #hasConsumerTimeout: boolean | null = null;
+  #settings: Settings | null = null;
+  /** The protocols that a running RabbitMQ listens for. Null: only files were read. */
+  #listeners: readonly string[] | null = null;
+  readonly #plugins = new Set<string>();
 
   constructor(call: Call) {
     this.#call = call;
@@ -70,12 +82,22 @@ class Check {
   /** `word`: a file, or the address of a management API. */
   async read(word: string, here: Api): Promise<void> {
     if (!existsSync(word) && word.includes(':')) return this.#readBroker(word, here);
+    if (statSync(word, { throwIfNoEntry: false })?.isDirectory())
+      throw usageError(
+        `${word} is a folder, and a Warren node reads only one configuration file. Join the files, and check the result: cat rabbitmq.conf ${join(word, '*.conf')} > warren.conf`,
+      );
     const text = decodeText(readFile('', word));
     if (!text.ok) throw usageError(`${word}: ${text.error}`);
-    if (basename(word) === 'enabled_plugins')
-      this.differences.push(...pluginDifferencesOf(text.value.replace(/%.*/g, '').match(/\w+/g) ?? []));
-    else if (word.endsWith('.json') || /^\s*\{/.test(text.value)) await this.#readFile(word, text.value, here);
-    else this.#readConfig(word);
+    const erlang = text.value.replace(/%.*/g, '').trim();
+    if (word.endsWith('.json') || erlang.startsWith('{')) await this.#readFile(word, text.value, here);
+    else if (!erlang.startsWith('[')) this.#readConfig(word);
+    // enabled_plugins is a list of names, and advanced.config is a list of tuples.
+    else if (!erlang.includes('{')) for (const [plugin] of erlang.matchAll(/\w+/g)) this.#plugins.add(plugin);
+    else
+      this.blocked.push({
+        what: `${word} is in Erlang's configuration format, which Warren does not read`,
+        step: 'Write the settings that you need into rabbitmq.conf as "key = value" lines, and check that file.',
+      });
   }
 
   async #readFile(file: string, text: string, here: Api): Promise<void> {
@@ -91,7 +113,6 @@ class Check {
     if (isOfOne) await this.#readDefinitions(definitions, here, pathOf('import-checks', vhost));
     else
       await this.#readDefinitions(vhost === undefined ? definitions : missingDefinitions(definitions, {}, vhost), here);
-    if (rowsOf<QueueRow>(definitions, 'queues').some(isMqttSession)) this.#noteRetained();
   }
 
   async #readDefinitions(definitions: Definitions, here: Api, path = '/api/import-checks'): Promise<void> {
@@ -100,7 +121,11 @@ class Check {
     const notesOf = (lines: readonly string[], step: string) =>
       lines.map((line) => ({ what: withName(line, definitions), step }));
     this.#hasDefinitions = true;
-    for (const [section, count] of Object.entries(imported))
+    const sessions = countSessions(rowsOf(definitions, 'queues'));
+    this.#hasSessions ||= sessions > 0;
+    // The import counts one queue for each session.
+    const counts = { ...imported, queues: (imported.queues ?? 0) - sessions, 'persistent MQTT sessions': sessions };
+    for (const [section, count] of Object.entries(counts))
       if (count > 0) this.moves.push(`${section.replaceAll('_', ' ')}: ${counted(count)}`);
     this.blocked.push(
       ...notesOf(invalid, 'Correct or delete it, because it stops the whole import.'),
@@ -109,31 +134,31 @@ class Check {
     if (!isComplete)
       this.blocked.push({ what: 'The check stopped after these problems', step: 'Fix them, and check again.' });
     this.differences.push(...notesOf(skipped, 'It is left out. Check that no client depends on it.'));
-    this.differences.push(...notesOf(warnings, beforeClients));
+    this.differences.push(...notesOf(warnings, 'Resolve this before the clients that depend on it move.'));
     // The remaining rules expect well-formed items.
     if (invalid.length > 0) return;
-    this.differences.push(
-      ...notesOf(warningsOf(definitions, {}, undefined), beforeClients),
-      ...differencesOf(definitions),
-    );
+    this.differences.push(...migrationNotesOf(definitions, {}, undefined), ...differencesOf(definitions));
   }
 
   #readConfig(file: string): void {
     const result = readConfig({ flags: ['--config', file], environment: withoutSettings(this.#call.environment) });
     if (!result.ok) {
       for (const what of result.error.split('\n'))
-        this.blocked.push({ what, step: 'Change the file as this says, or a node will not start with it.' });
+        this.blocked.push({ what, step: 'A node does not start with this file. Correct or remove the line.' });
       return;
     }
     this.moves.push(`the settings in ${file}: start each node with --config`);
-    this.#hasConsumerTimeout = result.config.settings['consumer.timeout.milliseconds'] > 0;
+    this.#settings = result.config.settings;
     for (const { text, details } of result.notes)
       for (const line of (details.keys as readonly string[] | undefined)?.map((keys) => `Warren ignores ${keys}`) ?? [
         text,
       ])
         this.differences.push({
           what: line,
-          step: details.keys === undefined ? 'Change that before the first start.' : 'You can remove these lines.',
+          step:
+            details.keys === undefined
+              ? 'A node starts, and logs this warning. Resolve it before you use the file.'
+              : 'You can remove these lines.',
         });
   }
 
@@ -173,8 +198,10 @@ class Check {
     const movable = queues.filter(({ type, exclusive }) => type !== 'stream' && exclusive !== true);
     const waiting = movable.filter(({ messages = 0 }) => messages > 0);
     const messages = waiting.reduce((sum, queue) => sum + queue.messages!, 0);
-    this.moves.push(`${countOf(messages, 'waiting message')} in ${countOf(waiting.length, 'queue')}`);
-    const exclusive = queues.filter((queue) => queue.exclusive === true).map(labelOf);
+    const [plain, sessions] = [waiting.filter((queue) => !isMqttSession(queue)).length, countSessions(waiting)];
+    const inSessions = sessions === 0 ? '' : ` and ${countOf(sessions, 'MQTT session')}`;
+    this.moves.push(`${countOf(messages, 'waiting message')} in ${countOf(plain, 'queue')}${inSessions}`);
+    const exclusive = queues.filter((queue) => queue.exclusive === true && !isMqttSession(queue)).map(labelOf);
     if (exclusive.length > 0)
       this.differences.push({
         what: `Exclusive queues do not move, because their clients declare them: ${named(exclusive)}`,
@@ -186,32 +213,47 @@ class Check {
     const nodes = await there.read<readonly { readonly enabled_plugins?: readonly string[] }[]>('/api/nodes', {
       columns: 'enabled_plugins',
     });
-    this.differences.push(...pluginDifferencesOf(nodes.flatMap(({ enabled_plugins: plugins = [] }) => plugins)));
+    for (const { enabled_plugins: plugins = [] } of nodes) for (const plugin of plugins) this.#plugins.add(plugin);
     const { listeners = [] } = await there.read<{ readonly listeners?: readonly { readonly protocol: string }[] }>(
       '/api/overview',
     );
-    const protocols = [...new Set(listeners.map(({ protocol }) => protocol))].filter((one) =>
-      Object.hasOwn(listenerSettings, one),
-    );
-    if (protocols.length > 0)
-      this.differences.push({
-        what: `RabbitMQ listens for ${protocols.join(', ')}, and a Warren node opens these ports only if it is configured to`,
-        step: `Set ${protocols.map((one) => listenerSettings[one]).join(', ')} on each node, or start the nodes with your rabbitmq.conf.`,
-      });
-    if (protocols.some((one) => one.startsWith('mqtt'))) this.#noteRetained();
+    this.#listeners = listeners.map(({ protocol }) => protocol).filter((one) => Object.hasOwn(listenerSettings, one));
   }
 
-  #noteRetained(): void {
-    this.differences.push({
-      what: 'Retained MQTT messages are not part of the definitions, and only a RabbitMQ node can list them',
-      step: `Run the migration with --retained-topics topics.txt, and in a cluster with --from-nodes. To create that file, run: ${listCommand} > topics.txt`,
-    });
+  /** Depends on the definitions, the plugins and the configuration together, so it runs after everything is read. */
+  #protocolNotes(): Note[] {
+    const protocols = [
+      ...new Set(this.#listeners ?? [...this.#plugins].flatMap((one) => pluginListeners.get(one) ?? [])),
+    ];
+    const isOpen = (key: Key) => Boolean(this.#settings?.[key]);
+    // A configuration with only a plugin's TLS port has closed the default port on purpose.
+    const hasOnlyTls = (key: Key) => this.#listeners === null && isOpen(key.replace(/port$/, 'tls.port') as Key);
+    const closed = protocols.filter((one) => !isOpen(listenerSettings[one]!) && !hasOnlyTls(listenerSettings[one]!));
+    const notes: Note[] = [];
+    if (closed.length > 0)
+      notes.push({
+        what: `RabbitMQ listens for ${closed.join(', ')}, and a Warren node opens these ports only if it is configured to`,
+        step: `Set ${closed.map((one) => listenerSettings[one]).join(', ')} on each node.`,
+      });
+    if (this.#hasSessions || protocols.some((one) => one.includes('mqtt')))
+      notes.push(
+        {
+          what: 'MQTT clients with a clean session have no session to move. Such a client misses the messages that are published to the broker that it is not connected to',
+          step: 'Move these clients together with their publishers, or give them persistent sessions before the migration.',
+        },
+        {
+          what: 'Retained MQTT messages are not part of the definitions, and only a RabbitMQ node can list them',
+          step: `Run the migration with --retained-topics topics.txt, and in a cluster with --from-nodes. To create that file, run: ${listCommand} > topics.txt`,
+        },
+      );
+    return notes;
   }
 
   print(): void {
     const { printer, isJson } = this.#call;
     const { moves, differences, blocked } = this;
-    if (this.#hasConsumerTimeout === null ? this.#hasDefinitions : !this.#hasConsumerTimeout)
+    differences.push(...pluginDifferencesOf([...this.#plugins]), ...this.#protocolNotes());
+    if (this.#settings === null ? this.#hasDefinitions : this.#settings['consumer.timeout.milliseconds'] === 0)
       differences.push({
         what: 'RabbitMQ closes the channel of a consumer that holds a message for 30 minutes, and Warren has no such timeout by default',
         step: 'If you rely on it, set consumer.timeout.milliseconds.',

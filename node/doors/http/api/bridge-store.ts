@@ -201,7 +201,12 @@ export class BridgeStore {
 
   /** Returns why a valid definition does not fit the cluster as it is now, beginning with the field's name; or null. */
   misfit(bridge: BridgeName, definition: BridgeDefinition): string | null {
-    return this.localMisfit(bridge, definition) ?? this.#kinds[bridge.component]!.refusal(bridge.vhost, definition);
+    return this.localMisfit(bridge, definition) ?? this.addressProblem(bridge, definition);
+  }
+
+  /** Returns why nodes would not connect to the bridge's addresses, beginning with the field's name; or null. */
+  addressProblem(bridge: BridgeName, definition: BridgeDefinition): string | null {
+    return this.#kinds[bridge.component]!.refusal(bridge.vhost, definition);
   }
 
   /** As `misfit`, but whatever its addresses are. */

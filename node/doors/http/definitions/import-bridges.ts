@@ -79,6 +79,8 @@ export class BridgePlan {
       bridges.checkCount(this.#count);
     }
     this.#items.set(key, { ...bridge, what, wanted, needsUser });
+    // The addresses do not depend on the rest of the import, so a check without an import reports them too.
+    this.#warnOfField(bridge, bridges.addressProblem(bridge, wanted));
     return null;
   }
 
@@ -114,8 +116,13 @@ export class BridgePlan {
     if (user !== bridge.wanted.user) warn(`names no user, and acts as '${user}'`);
     const wanted = { ...bridge.wanted, user };
     await bridges.store(by, bridge, wanted);
-    const misfit = bridges.misfit(bridge, wanted);
-    if (misfit !== null) warn(`is stored, but check ${bridge.what}.value.${misfit}`);
+    this.#warnOfField(bridge, bridges.localMisfit(bridge, wanted));
+  }
+
+  /** `problem` begins with the name of the field. */
+  #warnOfField({ component, name, vhost }: BridgeName, problem: string | null): void {
+    if (problem !== null)
+      this.#warnings.push(`${component} '${name}' in vhost '${vhost}' cannot run because of its ${problem}`);
   }
 
   /**

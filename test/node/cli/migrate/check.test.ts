@@ -50,6 +50,7 @@ test('names what moves, what differs and what cannot move, and changes nothing',
       queueOf('limited', quorum),
       queueOf('log', { 'x-queue-type': 'stream' }),
       queueOf('mqtt-subscription-aqos0', { 'x-expires': 60_000 }),
+      queueOf('mqtt-subscription-aqos1', { 'x-expires': 60_000 }),
     ],
     exchanges: [
       { vhost: '/', name: 'rpc', type: 'x-local-random' },
@@ -66,7 +67,7 @@ test('names what moves, what differs and what cannot move, and changes nothing',
   );
   const { moves, differences, blocked } = JSON.parse(out);
   expect(code).toBe(1);
-  expect(moves).toEqual(['policies: 1', 'exchanges: 1', 'queues: 4']);
+  expect(moves).toEqual(['policies: 1', 'exchanges: 1', 'queues: 3', 'persistent MQTT sessions: 1']);
   expect(blocked.map(({ what }: { what: string }) => what)).toEqual([
     expect.stringMatching(/^exchanges\[0\] \('rpc' in vhost '\/'\): .*x-local-random.*share one queue/),
     expect.stringMatching(/^mqtt.exchange .*line 2\): must be amq.topic/),
@@ -74,10 +75,12 @@ test('names what moves, what differs and what cannot move, and changes nothing',
   expect(differences.map(({ what }: { what: string }) => what)).toEqual(
     [
       /^exchange 'spread'/,
-      /without a delivery limit: 'orders' in '\/'$/,
+      /have no delivery limit.*: 'orders' in '\/'$/,
       /^Streams .*: 'log'/,
-      /^Retained MQTT/,
       /plugin rabbitmq_sharding$/,
+      /^RabbitMQ listens for mqtt,/,
+      /^MQTT clients with a clean session/,
+      /^Retained MQTT/,
       /30 minutes/,
     ].map((text) => expect.stringMatching(text)),
   );
@@ -98,6 +101,30 @@ test('ends with 0 if everything can move, also for a file that Windows has saved
     ),
   ]);
   expect(out).not.toContain('30 minutes');
+});
+
+test('names a shovel whose address the cluster does not allow', async () => {
+  const value = { 'src-uri': 'amqp://refused.test', 'src-queue': 'a', 'dest-uri': 'amqp://', 'dest-queue': 'b' };
+  const { out } = await check({
+    'shovel.json': { parameters: [{ vhost: '/', component: 'shovel', name: 's', value }] },
+  });
+  expect(out).toContain("shovel 's' in vhost '/' cannot run because of its src-uri: it is not allowed");
+  expect(out).toMatch(/its copy in Warren is paused\n +→ If a URI names the old broker/);
+});
+
+test('names the ports of plugins that the configuration does not open', async () => {
+  const { code, out } = await check({
+    'enabled_plugins.txt': '% ours\n[rabbitmq_web_mqtt,\n rabbitmq_stomp].\n',
+    'rabbitmq.conf': 'stomp.listeners.tcp.1 = 61613\n',
+  });
+  expect([code, out]).toEqual([0, expect.stringContaining('Set mqtt.port, websocket.port on each node.')]);
+});
+
+test('says what to do with an advanced.config and with a conf.d folder', async () => {
+  const advanced = await check({ 'advanced.config': '[{rabbit, [{heartbeat, 30}]}].' });
+  expect([advanced.code, advanced.out]).toEqual([1, expect.stringContaining('Write the settings that you need into')]);
+  const { code, errors } = await check({}, folder);
+  expect([code, errors]).toEqual([2, expect.stringContaining('is a folder')]);
 });
 
 test.each([
