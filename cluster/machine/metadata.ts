@@ -845,7 +845,7 @@ export class MetadataMachine implements Machine, MetadataView {
     moreKeys: readonly string[] = [],
   ): Route | undefined {
     const found = this.#topology.vhosts.withUid(letterVhostUid(vhost));
-    return this.#routes.route(found, exchange, routingKey, headers, moreKeys);
+    return this.#routes.routeLetter(found, exchange, routingKey, headers, moreKeys);
   }
 
   usesHeaders(vhost: string, exchange: string): boolean {

@@ -203,7 +203,7 @@ export class Rights {
     return this.#refuse(
       'bind and unbind',
       broadcastExchange,
-      'reading the topics below $SYS/brokers without the tag monitoring',
+      "access to the topics below $SYS/brokers, which needs the tag 'monitoring',",
     );
   }
 

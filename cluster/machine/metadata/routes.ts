@@ -23,6 +23,8 @@ import type { Topology } from './topology.ts';
 
 const nowhere: Route = { shards: [] };
 
+const looksLikeEvent = (exchange: string, key: string): boolean => exchange === broadcastExchange && isEventKey(key);
+
 /** Size of a cached route without its queues, counted in queues. */
 const routeOverhead = 4;
 /** Size of each selective binding of a cached route, counted in queues. */
@@ -77,6 +79,18 @@ export class Routes {
     return route;
   }
 
+  /** Like `route`, for a dead letter. A queue's arguments choose its routing key, so it must not pass for an event of the broker. */
+  routeLetter(
+    vhost: Vhost | undefined,
+    exchangeName: string,
+    routingKey: string,
+    headers: HeaderLookup,
+    moreKeys: readonly string[],
+  ): Route | undefined {
+    if (vhost !== undefined && looksLikeEvent(exchangeName, routingKey)) return nowhere;
+    return this.route(vhost, exchangeName, routingKey, headers, moreKeys);
+  }
+
   usesHeaders(vhostName: string, exchangeName: string): boolean {
     const vhost = this.#topology.vhost(vhostName);
     const exchange = vhost?.exchanges.get(exchangeName);
@@ -122,6 +136,7 @@ function resolve(
   const bindings: Binding[] = [];
   const moreKeys = routingKeys.slice(1);
   const selecting = new Set<Binding>();
+  let isForged = false;
   // The loop also visits exchanges that are added to the Set meanwhile.
   for (const exchange of seen) {
     if (needsHeaders(exchange)) dependsOn = 'headers';
@@ -137,7 +152,10 @@ function resolve(
     exchange.matcher.match(routingKeys[0]!, headers, bindings, moreKeys);
     if (exchange.type === 'x-modulus-hash') keepOne(bindings, routingKeys);
     if (exchange.type === 'x-consistent-hash') keepByWeight(bindings, hashedText(exchange, routingKeys, headers));
-    const isEvent = exchange.record.name === broadcastExchange && isEventKey(routingKeys[0]!);
+    const isEvent = looksLikeEvent(exchange.record.name, routingKeys[0]!);
+    // The broker publishes its events directly to that exchange, which clients may not do.
+    isForged ||= isEvent && exchange !== start;
+    if (isEvent && isForged) continue;
     // An event without a subscriber does not go to the alternate exchange.
     let isTaken = isEvent;
     for (const binding of bindings) {
@@ -162,7 +180,7 @@ function resolve(
   if (vhost.own.size + selecting.size === 0) return { route: routeTo(queues), queues: queues.size, dependsOn };
   const selective = addSelective(queues, selecting);
   for (const own of vhost.own) queues.delete(own);
-  const broadcasts = seen.has(vhost.exchanges.get(broadcastExchange)!) ? broadcastsOf(vhost) : [];
+  const broadcasts = !isForged && seen.has(vhost.exchanges.get(broadcastExchange)!) ? broadcastsOf(vhost) : [];
   const route = {
     ...routeTo(queues),
     ...(broadcasts.length > 0 && { broadcasts }),

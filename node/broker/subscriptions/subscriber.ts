@@ -23,7 +23,7 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { receiptExtras } from '../publish/extras.ts';
 import { isPassing } from '../topology/list-queues.ts';
-import { queueFor, unavailable } from '../topology/topology.ts';
+import { earlyEventsError, queueFor, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type {
   BrokerEvent,
@@ -105,7 +105,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     const session = this.#session;
     whenFresh(session, reply, () => {
       if (!session.isOpen) return;
-      const refused = this.readRefusal(pattern);
+      const refused = this.readRefusal(pattern) ?? earlyEventsError(session, broadcastExchange, pattern);
       if (refused !== null) return reply({ ok: false, error: refused });
       this.#hub = this.#shared.broadcasts.hubOf(session.vhost, session.vhostUid);
       this.#hub.subscribe(this, pattern, reply);

@@ -4,12 +4,14 @@
 import {
   type Arguments,
   type ArgumentValue,
+  broadcastExchange,
   CancelFlag,
   ConsumeFlag,
   type Difference,
   type ExchangeRecord,
   type ExchangeType,
   exchangeDifference,
+  isEventKey,
   isHeadersBinding,
   isInForce,
   isStream,
@@ -615,7 +617,9 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const { source, destination, routingKey, arguments: args } = binding;
   if (source === '' || (destination.kind === 'exchange' && destination.name === ''))
     return fail(reply, defaultExchangeRefused());
-  const refused = bindingRefusal(session, binding) ?? (kind === 'bind' ? partitionRefusal(session, binding) : null);
+  const refused =
+    bindingRefusal(session, binding) ??
+    (kind === 'bind' ? (partitionRefusal(session, binding) ?? earlyEventsError(session, source, routingKey)) : null);
   if (refused !== null) return fail(reply, refused);
   const missing = missingEnd(session, binding);
   // Unbinding a missing queue or exchange succeeds, as deleting does.
@@ -687,6 +691,14 @@ function bindKept(session: SessionContext, binding: Binding, reply: Reply<void>)
   checkQueue(session, binding.destination.name, (outcome) =>
     outcome.ok ? bind(session, binding, reply) : reply(outcome),
   );
+}
+
+/** Returns an error for a new subscription to events while the cluster publishes none, because its upgrade is not final. */
+export function earlyEventsError({ broker }: SessionContext, exchange: string, pattern: string): BrokerError | null {
+  const { metadata } = broker.cluster;
+  if (exchange !== broadcastExchange || !isEventKey(pattern) || isInForce('events', metadata.machineVersion))
+    return null;
+  return new BrokerError('precondition-failed', notYetInForce('events', 'a subscription to $SYS/brokers', metadata));
 }
 
 export function bindingRefusal(session: SessionContext, binding: Binding): BrokerError | null {

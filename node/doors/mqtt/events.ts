@@ -8,6 +8,7 @@ export interface Presence {
   readonly node: string;
   readonly terms: Terms;
   readonly user: string;
+  /** `HOST:PORT`, with an IPv6 address in brackets. */
   readonly address: string;
   /** Milliseconds since 1970. */
   readonly connectedAt: number;
@@ -34,7 +35,7 @@ function eventOf(kind: string, { node, terms, user, address, connectedAt }: Pres
     content: {
       clientid: terms.clientId,
       username: user,
-      ipaddress: address,
+      ipaddress: address.replace(/^\[|\]?:\d+$/g, ''),
       proto_ver: terms.level,
       keepalive: terms.keepAlive,
       clean_start: terms.startsAnew,

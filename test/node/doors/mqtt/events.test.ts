@@ -1,6 +1,7 @@
 // Events for the connects and disconnects of clients.
 
 import { expect, it, vi } from 'vitest';
+import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
 import { type Device, MqttWorld } from '../../../support/mqtt-world.ts';
 
 const all = '$SYS/brokers/+/clients/#';
@@ -18,7 +19,12 @@ it('reach a clean session on another node in order, with the reason of each disc
   const topic = expect.stringMatching(/^\$SYS\/brokers\/[^/]+\/clients\/a%2Fb\/connected$/);
   expect(eventsOf(watcher)).toMatchObject([
     { topic, clientid: 'a/b', username: 'guest', proto_ver: 5, keepalive: 30, connected_at: expect.any(Number) },
-    { topic: expect.stringMatching(/\/disconnected$/), reason: 'normal', disconnected_at: expect.any(Number) },
+    {
+      topic: expect.stringMatching(/\/disconnected$/),
+      ipaddress: expect.stringMatching(/^[^:]+$/),
+      reason: 'normal',
+      disconnected_at: expect.any(Number),
+    },
   ]);
   const clientId = 'ü'.repeat(116);
   await world.connect(2, { clientId });
@@ -104,4 +110,44 @@ it('need the tag monitoring, also after the subscription, and cannot be forged',
   expect(device.reasonsOf('puback')).toEqual([0x87, 0]);
   await setTags();
   await world.until(() => device.isClosed);
+});
+
+it('cannot be forged through an exchange binding or a dead letter', async () => {
+  const world = await MqttWorld.start({ nodes: 1 });
+  for (const client of [{}, { clientId: 'watcher', clean: false }])
+    await (await world.connect(1, client)).subscribe([all, 'plain']);
+  const exchange = {
+    vhost: '/',
+    name: 'mine',
+    type: 'fanout' as const,
+    durable: true,
+    autoDelete: false,
+    internal: false,
+  };
+  await world.change({ kind: 'declareExchange', ...exchange, arguments: {} });
+  const destination = { kind: 'exchange', name: 'amq.topic' } as const;
+  await world.change({ kind: 'bind', vhost: '/', source: 'mine', destination, routingKey: '', arguments: {} });
+  const { metadata } = world.cluster.node(1).cluster;
+  const targetsOf = (key: string) =>
+    [
+      metadata.route('/', 'amq.topic', key, () => ({}))!,
+      metadata.route('/', 'mine', key, () => ({}))!,
+      metadata.routeLetter('/', 'amq.topic', key, () => ({}))!,
+      metadata.routeLetter('/', 'mine', key, () => ({}))!,
+    ].map(({ shards, broadcasts = [] }) => shards.length + broadcasts.length);
+  expect(targetsOf('plain')).toEqual([2, 2, 2, 2]);
+  expect(targetsOf('$SYS.brokers.n1.clients.pump.connected')).toEqual([2, 0, 0, 0]);
+});
+
+it('cannot be subscribed to before an upgrade is final', async () => {
+  const { shard, metadata } = machineVersions;
+  const older = since.events - 1;
+  const world = await MqttWorld.start({
+    nodes: 1,
+    versions: { shard: shard.slice(0, older), metadata: metadata.slice(0, older) },
+  });
+  for (const client of [{}, { clientId: 'watcher', clean: false, properties: { sessionExpiryInterval: 60 } }]) {
+    const device = await world.connect5(1, client);
+    expect(await device.subscribe([all, `$share/g/${all}`, '$SYS/#'])).toEqual([0x80, 0x80, 1]);
+  }
 });
