@@ -315,7 +315,8 @@ function parameterRoutes(context: Context): Route[] {
       'global-parameters/:name',
       { about: 'deletes a global parameter', answers: whenDone },
       async (request, { name }) => {
-        checkGlobalName(name);
+        // Deleting a signing key revokes it.
+        if (!name.startsWith(snsKeyPrefix)) checkGlobalName(name);
         parameter(null, '', name);
         await context.admin.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
         return done;

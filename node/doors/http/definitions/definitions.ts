@@ -25,6 +25,7 @@ import {
   notesComponent,
   parseJson,
 } from '../../../broker/topology/redrive-policy.ts';
+import { snsKeyPrefix } from '../../../broker/topology/sns-topics.ts';
 import { withTrueLife } from '../../../broker/topology/true-life.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
@@ -108,7 +109,8 @@ export async function exportDefinitions(
     global_parameters: await rowsOf(
       parameters.parameters(null),
       describeGlobal,
-      ({ name }) => !ownParameters.includes(name),
+      // Without a cluster secret, anybody could decrypt a signing key. Only backups have these keys.
+      ({ name }) => !ownParameters.includes(name) && !name.startsWith(snsKeyPrefix),
     ),
   });
   const scope = vhost ?? undefined;

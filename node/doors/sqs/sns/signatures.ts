@@ -1,7 +1,7 @@
 // Signs envelopes as Amazon SNS does, and serves the certificates with which handlers verify them.
 //
 // The first publish that needs a key creates one, and stores it as a global parameter with its private part sealed. So every node can serve every
-// certificate, also after a restore. A process creates another key if it can open none, as after a change of the cluster secret.
+// certificate, also after a restore. A process creates another key if none is encrypted with its current cluster secret.
 //
 // State owned: the key that this process signs with; the last signature in progress.
 
@@ -82,7 +82,7 @@ export class Signatures {
   ): Promise<Signature> {
     if (!isInForce('snsSignatures', this.#admin.metadata.machineVersion)) return Promise.resolve(unsigned);
     const run = async (): Promise<Signature> => {
-      // The parameter can be missing after a full restore.
+      // The parameter is missing after a revocation, and can be after a full restore.
       if (this.#key === null || this.#stored(this.#key.id).certificate === undefined)
         this.#key = this.#findKey() ?? (await this.#createKey(caller));
       const { id, key } = this.#key;
@@ -110,7 +110,9 @@ export class Signatures {
       const id = name.slice(snsKeyPrefix.length);
       const { certificate, sealed } = this.#stored(id);
       // The sealed key is bound to its certificate, so a changed certificate is not used.
-      const pem = typeof sealed === 'string' ? this.#sealer.open({ id: `${certificate}`, sealed }) : null;
+      const stored = { id: `${certificate}`, sealed: `${sealed}` };
+      // A key from an earlier cluster secret may have leaked, above all if that secret was empty.
+      const pem = this.#sealer.stateOf(stored) === 'present' ? this.#sealer.open(stored) : null;
       if (pem !== null && isPrivateKey(pem)) return { id, key: createPrivateKey(pem) };
     }
     return null;

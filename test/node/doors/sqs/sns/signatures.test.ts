@@ -88,9 +88,29 @@ it('a confirmation is valid, also from a node that cannot open the stored key', 
   expect(keyNames()).toHaveLength(before + 1);
 });
 
-it('the API neither shows nor changes a key', async () => {
+it('the API neither shows, exports nor changes a key', async () => {
   const path = `global-parameters/${keyNames()[0]}`;
-  expect(JSON.stringify((await api('GET', 'global-parameters')).body)).not.toContain('sns_signing_key_');
-  for (const method of ['GET', 'PUT', 'DELETE'])
+  for (const list of ['global-parameters', 'definitions', 'definitions?secrets=true']) {
+    const { status, body } = await api('GET', list);
+    expect([status, JSON.stringify(body)]).toEqual([200, expect.not.stringContaining('sns_signing_key_')]);
+  }
+  for (const method of ['GET', 'PUT'])
     expect((await api(method, path, method === 'PUT' ? { value: {} } : undefined)).status).toBe(400);
+});
+
+it('a key is replaced when the cluster gets a secret, and when the key is deleted', async () => {
+  const caller = { origin: 'http://publisher', principal: { user: 'guest', uid: null, tags: [] }, remoteAddress: '' };
+  const signerWith = (secret: string) => {
+    const signatures = new Signatures(world.contexts[0]!.admin, new KeySealer(secret), '');
+    return async () => new URL((await signatures.sign({}, '2', caller as never)).SigningCertURL).pathname;
+  };
+  const unprotected = await signerWith('')();
+  const sign = signerWith('a new secret');
+  const path = await sign();
+  expect(path).not.toBe(unprotected);
+  const statusOf = async () => (await fetch(new URL(path, world.urls[0]))).status;
+  expect(await statusOf()).toBe(200);
+  expect((await api('DELETE', `global-parameters/sns_signing_key_${/[0-9a-f]{32}/.exec(path)}`)).status).toBe(204);
+  expect(await statusOf()).toBe(404);
+  expect(await sign()).not.toBe(path);
 });
