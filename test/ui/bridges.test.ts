@@ -257,6 +257,28 @@ describe.skipIf(hasNoBrowser)('the pages of pushes and shovels', () => {
     await press('Delete…');
     await press('Delete shovel');
     await page.getByText('No shovels.').waitFor();
+    await press('Add shovel…');
+    await page.getByLabel('Name', { exact: true }).fill('drain');
+    await page.locator('select[name=from]').selectOption('AMQP 1.0 address');
+    await page.getByLabel('Name of the source').fill('/queues/orders');
+    await page.getByLabel('Broker of the source').fill('amqp://127.0.0.1:30999');
+    await page.getByLabel('Name of the destination').fill('old');
+    await page.getByLabel('Further fields').fill('{"paused": true}');
+    await press('Add shovel');
+    await page.getByRole('row', { name: /drain.*\/queues\/orders at amqp/ }).waitFor();
+    await ask('DELETE', 'parameters/shovel/%2F/drain');
+  });
+
+  it('keep the warnings of an import until they are closed', async () => {
+    const page = await visitors().enter(`${http()}/#/definitions`);
+    await page.getByRole('button', { name: 'Import definitions…' }).click();
+    const buffer = Buffer.from('{"queues": [], "gadgets": [1]}');
+    await page.locator('input[type=file]').setInputFiles({ name: 'a.json', mimeType: 'application/json', buffer });
+    await page.getByRole('button', { name: 'Import definitions', exact: true }).click();
+    const dialog = page.getByRole('dialog', { name: 'Imported with warnings' });
+    await dialog.getByText("Skipped: section 'gadgets'").waitFor();
+    await dialog.getByRole('button', { name: 'Close' }).click();
+    await dialog.waitFor({ state: 'detached' });
   });
 
   it('add a push, say why nothing moves, and change, pause and delete it', async () => {

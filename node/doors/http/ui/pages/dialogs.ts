@@ -27,8 +27,8 @@ interface Dialog {
   /** Text of the button: a verb and an object. */
   readonly button: string;
   readonly isDanger?: boolean;
-  /** Carries the change out. Its text, or the message of its error, is shown to the user. `files`: by the names of their fields. */
-  readonly run: (
+  /** Carries the change out. Its text, or the message of its error, is shown to the user. `files`: by the names of their fields. A dialog without it only informs. */
+  readonly run?: (
     values: Readonly<Record<string, string>>,
     files: Readonly<Record<string, File>>,
   ) => Promise<string | null>;
@@ -91,7 +91,7 @@ function DialogBox({ dialog }: { dialog: Dialog }) {
     setBusy(true);
     try {
       const { values, files } = valuesOf(event.target as HTMLFormElement, dialog.fields ?? []);
-      const done = await dialog.run(values, files);
+      const done = (await dialog.run?.(values, files)) ?? null;
       if (done !== null) tell(done);
       close();
       refresh();
@@ -111,7 +111,7 @@ function DialogBox({ dialog }: { dialog: Dialog }) {
         onInput=${(event: InputEvent) => setTyped((event.target as HTMLInputElement).value)} /></label>`
     }
     ${problem !== null && html`<p class="error" role="alert">${problem}</p>`}
-    <div class="tools"><button class="btn" type="button" onClick=${close}>${dialog.isDanger ? 'Keep' : 'Cancel'}</button>
+    <div class="tools">${dialog.run !== undefined && html`<button class="btn" type="button" onClick=${close}>${dialog.isDanger ? 'Keep' : 'Cancel'}</button>`}
       <button class=${`btn ${dialog.isDanger ? 'danger' : 'first'}`} disabled=${isOff}>${dialog.button}</button></div>
   </form></${Box}>`;
 }

@@ -75,7 +75,7 @@ function add(chosen: string, vhosts: readonly string[]): void {
     fields: [
       vhostField(chosen, vhosts),
       { name: 'name', label: 'Name' },
-      { name: 'uri', label: 'URI', help: 'amqp://USER:PASSWORD@HOST/VHOST' },
+      { name: 'uri', label: 'URI', help: 'amqp://USER:PASSWORD@HOST/VHOST, or amqp:///VHOST for this cluster' },
       {
         name: 'more',
         label: 'Further fields',

@@ -103,7 +103,14 @@ export function importDefinitions(): void {
     button: 'Import definitions',
     run: async (_, { file }) => {
       const { skipped, warnings = [] } = await post('api/definitions', file);
-      return `The definitions are imported.${skipped.length === 0 ? '' : ` Skipped: ${skipped.join('; ')}`}${warnings.length === 0 ? '' : ` Warnings: ${warnings.join('; ')}`}`;
+      const lines: string[] = [...skipped.map((line: string) => `Skipped: ${line}`), ...warnings];
+      if (lines.length === 0) return 'The definitions are imported.';
+      ask({
+        title: 'Imported with warnings',
+        text: html`<ul>${lines.map((line) => html`<li>${line}</li>`)}</ul>`,
+        button: 'Close',
+      });
+      return null;
     },
   });
 }

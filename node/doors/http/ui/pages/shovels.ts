@@ -101,12 +101,17 @@ export const ShovelPage = ({ route }: { route: Route }) =>
   }));
 
 const sameVhost = 'The same virtual host';
+const addressChoice = 'AMQP 1.0 address';
 const uriHelp = 'For another broker: amqp://USER:PASSWORD@HOST/VHOST';
 const moreHelp =
   'JSON, such as {"dest-exchange-key": "orders.old", "src-delete-after": "queue-length"}. An exchange as the source is bound by src-exchange-key.';
 
 function add(chosen: string, vhosts: readonly string[]): void {
-  const choices = ['queue', 'exchange'];
+  const choices = ['queue', 'exchange', addressChoice];
+  const endFields = (side: string, kind?: string, name?: string) =>
+    kind === addressChoice
+      ? { [`${side}-protocol`]: 'amqp10', [`${side}-address`]: name }
+      : { [`${side}-${kind}`]: name };
   const uriOf = (vhost: string) => `amqp:///${encodeURIComponent(vhost)}`;
   ask({
     title: 'Add shovel',
@@ -137,8 +142,8 @@ function add(chosen: string, vhosts: readonly string[]): void {
       more = '',
     }) => {
       await define('shovel', vhost, name, {
-        ...{ 'src-uri': fromUri || uriOf(vhost), [`src-${from}`]: source },
-        ...{ 'dest-uri': toUri || uriOf(other === sameVhost ? vhost : other), [`dest-${to}`]: destination },
+        ...{ 'src-uri': fromUri || uriOf(vhost), ...endFields('src', from, source) },
+        ...{ 'dest-uri': toUri || uriOf(other === sameVhost ? vhost : other), ...endFields('dest', to, destination) },
         ...readTable(more, 'Further fields'),
       });
       return `Shovel ${name} is added.`;
