@@ -295,7 +295,7 @@ export class Amqp10Connection implements FrameSink {
     const isOfUser = condition === 'amqp:unauthorized-access' || condition === 'amqp:not-allowed';
     const hint =
       condition === 'amqp:not-found' ? 'check the address, and declare its queue or exchange' : reconnectHint;
-    this.fail(`has answered ${printable(this.refusal)}`, isOfUser ? loginHint : hint);
+    this.fail(`returned the error "${printable(this.refusal)}"`, isOfUser ? loginHint : hint);
   }
 
   #unexpected({ kind }: Fields): void {

@@ -46,7 +46,7 @@ function removalError(session: SessionContext, key: string): BrokerError | null 
   if (!namesStream(session, key) || isRedisStream(session, metadata.queue(session.vhost, key)!)) return null;
   return new BrokerError(
     'precondition-failed',
-    `no entry of stream '${key}' was deleted: it is a partition of a topic or lacks the argument ${redisStreamArgument}, so clients of other protocols may read it, and would still get the entry. Acknowledge with XACK, and remove old entries with XTRIM`,
+    `no entry of stream '${key}' was deleted: clients of other protocols may read this stream, and Warren cannot hide a single entry from them. Entries can be deleted only in a stream that has the argument ${redisStreamArgument} and is not a topic partition. Acknowledge with XACK, and remove old entries with XTRIM`,
   );
 }
 
