@@ -3,24 +3,32 @@
 import { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 
-/**
- * Withdraws the authorization of a socket whose chain has more than `depth` intermediate authorities. `authorities`: the trusted ones, in PEM.
- * Call this before `getPeerX509Certificate`, which removes certificates from the socket's chain.
- */
-export function limitChainDepth(socket: TLSSocket, authorities: Buffer, depth: number): void {
-  if (!socket.authorized || reachesRoot(socket, authorities, depth)) return;
+export interface ChainLimit {
+  /** The trusted authorities that have signed themselves. */
+  readonly roots: readonly X509Certificate[];
+  /** The maximum number of intermediate authorities. */
+  readonly depth: number;
+}
+
+/** Withdraws the authorization of a socket whose chain is too long. Call this before `getPeerX509Certificate`, which removes certificates from the chain. */
+export function limitChainDepth(socket: TLSSocket, limit: ChainLimit): void {
+  if (!socket.authorized || reachesRoot(socket, limit)) return;
   Object.assign(socket, { authorized: false, authorizationError: 'CERT_CHAIN_TOO_LONG' });
 }
 
+const isSignedBy = (subject: X509Certificate, issuer: X509Certificate): boolean =>
+  subject.issuer === issuer.subject && subject.verify(issuer.publicKey);
+
 /** Node.js links the certificates by their names alone, so a client could add one that shortens the chain. Each signature is checked for that reason. */
-function reachesRoot(socket: TLSSocket, authorities: Buffer, depth: number): boolean {
-  let subject = socket.getPeerCertificate(true);
-  for (let intermediates = 0; intermediates <= depth && subject.issuerCertificate?.raw; intermediates++) {
-    const issuer = new X509Certificate(subject.issuerCertificate.raw);
-    if (!new X509Certificate(subject.raw).verify(issuer.publicKey)) return false;
-    subject = subject.issuerCertificate;
-    if (subject.issuerCertificate === subject) return authorities.includes(issuer.toString());
-    if (!issuer.ca) return false;
+function reachesRoot(socket: TLSSocket, { roots, depth }: ChainLimit): boolean {
+  let link = socket.getPeerCertificate(true);
+  let subject = new X509Certificate(link.raw);
+  for (let intermediates = 0; !roots.some((root) => isSignedBy(subject, root)); intermediates++) {
+    link = link.issuerCertificate;
+    if (intermediates === depth || !link?.raw) return false;
+    const issuer = new X509Certificate(link.raw);
+    if (!issuer.ca || !isSignedBy(subject, issuer)) return false;
+    subject = issuer;
   }
-  return false;
+  return true;
 }

@@ -9,7 +9,7 @@ import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } 
 import type { Address, CertifiedName, Connection, ListenAddress, Net, PeerProof } from '../ports.ts';
 import { alternativeNamesOf, namesOf } from './certificate.ts';
 import { CertifiedSockets } from './certified-sockets.ts';
-import { limitChainDepth } from './chain-depth.ts';
+import { type ChainLimit, limitChainDepth } from './chain-depth.ts';
 import { paceWrites } from './paced-writes.ts';
 
 export interface NetOptions {
@@ -48,8 +48,8 @@ export interface TlsIdentity {
   readonly revoked?: readonly string[];
   /** Clients without a certificate are refused. This needs an authority. */
   readonly demandsCertificate: boolean;
-  /** The maximum number of intermediate authorities in a client's chain. Absent: OpenSSL's limit. */
-  readonly depth?: number;
+  /** Absent: OpenSSL's own limit applies to the chains of clients. */
+  readonly chainLimit?: ChainLimit;
   /** A longer handshake closes the connection. */
   readonly handshakeMilliseconds: number;
   /** Default: TLSv1.2. */
@@ -87,7 +87,7 @@ export function createNet(options: Partial<NetOptions> = {}): OsNet {
       const secure = server as TlsServer;
       secure.setSecureContext(secureOptions(tls));
       secure.prependListener('secureConnection', (socket) => {
-        if (tls?.authority && tls.depth !== undefined) limitChainDepth(socket, tls.authority, tls.depth);
+        if (tls?.chainLimit !== undefined) limitChainDepth(socket, tls.chainLimit);
         certified.watch(socket, true);
       });
       secureServers.add(secure);
@@ -155,13 +155,20 @@ function createServerForTls(tcp: object, tls: TlsIdentity, accept: (socket: Sock
   return server;
 }
 
-const secureOptions = ({ certificate, key, authority, revoked = [], depth, versionMin = 'TLSv1.2' }: TlsIdentity) => ({
+const secureOptions = ({
+  certificate,
+  key,
+  authority,
+  revoked = [],
+  chainLimit,
+  versionMin = 'TLSv1.2',
+}: TlsIdentity) => ({
   cert: certificate,
   key,
   minVersion: versionMin,
   ...(authority === null ? {} : { ca: authority }),
   // A resumed session has no chain to check.
-  ...(authority !== null && depth !== undefined && { secureOptions: constants.SSL_OP_NO_TICKET }),
+  ...(chainLimit !== undefined && { secureOptions: constants.SSL_OP_NO_TICKET }),
   ...(revoked.length === 0 ? {} : { crl: [...revoked] }),
 });
 

@@ -78,13 +78,14 @@ export function readTls(settings: Settings): TlsResult {
   const read = readIdentityFiles(settings, clientFiles);
   if (typeof read === 'string') return { ok: false, error: read };
   const { certificates, key, authorities, revoked } = read;
+  const [roots, depth] = [authorities.filter((one) => one.issuer === one.subject), settings['tls.clients.depth']];
   const identity = {
     revoked,
     certificate: toPem(certificates),
     key,
     authority: authorities.length === 0 ? null : toPem(authorities),
     demandsCertificate: settings['tls.clients'] === 'required',
-    ...(settings['tls.clients.depth'] < openSslDepth && { depth: settings['tls.clients.depth'] }),
+    ...(roots.length > 0 && depth < openSslDepth && { chainLimit: { roots, depth } }),
     handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
     versionMin: `TLSv${settings['tls.version.min']}`,
   } as const;

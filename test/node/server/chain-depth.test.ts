@@ -23,6 +23,7 @@ function create(name: string, subject: string, issuer?: string, isAuthority = tr
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'warren-depth-'));
   create('root', 'root');
+  execFileSync('openssl', 'req -x509 -key root.key -subj /CN=root -out old.pem'.split(' '), { cwd: folder });
   create('sub', 'sub', 'root');
   create('direct', 'direct', 'root', false);
   create('deep', 'deep', 'sub', false);
@@ -31,6 +32,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 it.each([
   [0, ['direct'], 'direct'],
+  [0, ['direct', 'old'], 'direct'],
   [0, ['deep', 'sub'], ''],
   [0, ['deep', 'sub', 'root'], ''],
   [1, ['deep', 'sub'], 'deep'],
