@@ -24,8 +24,8 @@ function withoutOwnHost(given: ShovelDefinition, side: 'src' | 'dest', isOwnBrok
   const local = { ...given, [`${side}-uri`]: `amqp:///${encodeURIComponent(vhost)}` };
   if (terminus === undefined) return local;
   const address = parseAddress(terminus.address);
-  if (typeof address === 'string' || address.key === null) return given;
-  return address.kind === 'exchange'
-    ? { ...local, [`${side}-exchange`]: address.exchange, [`${side}-exchange-key`]: address.key }
-    : { ...local, [`${side}-queue`]: address.key };
+  if (typeof address === 'string') return given;
+  const { kind, exchange, key } = address;
+  if (kind !== 'exchange') return key === null ? given : { ...local, [`${side}-queue`]: key };
+  return { ...local, [`${side}-exchange`]: exchange, ...(key !== null && { [`${side}-exchange-key`]: key }) };
 }

@@ -189,9 +189,21 @@ function limitProblem(definition: ShovelDefinition): string | null {
 
 /** Returns the problem of a shovel that feeds its own source through an address of this cluster, or null. */
 export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBrokerTest): string | null {
-  const problem = loopProblem(withoutOwnHosts(definition, isOwnBroker));
+  const local = withoutOwnHosts(definition, isOwnBroker);
+  const { from, to, limit } = shovelTerms({ ...local, serial: '' });
+  if (from === null && to === null && limit === 'never') {
+    // Such a source has a queue with a generated name, and such a destination routes by each message's subject.
+    if ('src-address' in definition && 'src-exchange' in local)
+      return undetectableLoop('src', 'an exchange or a topic');
+    if ('dest-address' in definition && 'dest-exchange' in local && !('dest-exchange-key' in local))
+      return undetectableLoop('dest', 'an exchange without a routing key');
+  }
+  const problem = loopProblem(local);
   return 'dest-address' in definition ? problem && `dest-address ${loopAdvice}` : problem;
 }
+
+const undetectableLoop = (side: 'src' | 'dest', what: string): string =>
+  `${side}-address names ${what}, and both ends are in this cluster, so Warren could not detect a loop: use ${side}-protocol amqp091 with ${side}-exchange`;
 
 const loopAdvice =
   'leads back to the source, so messages would go round for ever: name another one, or set src-delete-after';

@@ -66,6 +66,8 @@ describe('the definition of a shovel', () => {
     [{ ...ofExchange, 'src-uri': own, 'dest-queue': null }, 'dest-exchange leads back'],
     [{ ...toAddress, 'dest-uri': own, 'dest-address': '/queues/q' }, 'dest-address leads back'],
     [{ ...fromAddress, 'src-uri': own, 'src-address': '/queues/to' }, 'dest-queue leads back'],
+    [{ ...fromAddress, 'src-uri': own, 'src-address': '/topic/q.*' }, 'could not detect a loop'],
+    [{ ...toAddress, 'dest-uri': own, 'dest-address': '/exchange/amq.fanout' }, 'could not detect a loop'],
     [{ 'src-delete-after': -1 }, 'src-delete-after must be never'],
     [{ 'prefetch-count': true }, 'prefetch-count must be a whole number'],
     [{ 'dest-publish-properties': { priority: 256 } }, 'properties.priority must be'],
