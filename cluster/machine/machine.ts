@@ -181,6 +181,8 @@ export interface QueueStatus {
   readonly isWithoutCredit?: boolean;
   /** The queue has consumers, and all have a selector. */
   readonly hasOnlySelecting?: boolean;
+  /** Redis commands have used the queue as a list, or wait for it. */
+  readonly isList?: boolean;
   /** The named readers whose offsets a stream keeps. Absent: none. */
   readonly namedReaders?: number;
   /** The queue is empty, takes no more messages, and waits for its deletion from the metadata. */

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Arguments, ArgumentValue, ConsumeRequest, QueueDeclaration } from '../../broker/api.ts';
-import { jmsArguments, stompSubscriptionPrefix } from '../../broker/names.ts';
+import { jmsArguments, stompSubscriptionPrefix, virtualTopicOf } from '../../broker/names.ts';
 import { queueArgumentRows } from '../../broker/topology/queue-arguments.ts';
 import type { Destination } from './destinations.ts';
 import type { Headers } from './frames.ts';
@@ -35,7 +35,8 @@ export function declarationOf(name: string, durable: boolean, headers: Headers):
   return { name, durable, exclusive, autoDelete, arguments: table };
 }
 
-export const hasGroup = (headers: Headers): boolean => headers.has('JMSXGroupID') || headers.has('_AMQ_GROUP_ID');
+export const hasGroup = (headers: Headers): boolean =>
+  Boolean(headers.get('JMSXGroupID') ?? headers.get('_AMQ_GROUP_ID'));
 
 /** Only ActiveMQ clients send these headers. */
 const activeMqHeader = /^(JMSXGroupID$|_AMQ_|activemq\.|(destination|subscription)-type$)/;
@@ -44,7 +45,8 @@ const activeMqHeader = /^(JMSXGroupID$|_AMQ_|activemq\.|(destination|subscriptio
 export function declareNamed(client: Client, { key, type }: Destination, headers: Headers, then: () => void): void {
   const { channel, subscriber } = client;
   const declaration = declarationOf(key, flagIn(headers, 'durable') ?? true, headers);
-  const isForActiveMq = type !== null || headers.keys().some((name) => activeMqHeader.test(name));
+  const isForActiveMq =
+    type !== null || virtualTopicOf(key) !== null || headers.keys().some((name) => activeMqHeader.test(name));
   const reply = client.ask<unknown>(then);
   if (!isForActiveMq || hasTerms(headers) || subscriber.hasQueue(key)) return channel.declareQueue(declaration, reply);
   // Another client may declare the queue at the same moment, with other arguments.

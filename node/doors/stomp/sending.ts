@@ -45,10 +45,11 @@ export class Sending {
   /** Calls `take` for each destination, at once or after the declarations. A frame that is refused here has no publish. */
   send(frame: Frame, take: (request: PublishRequest) => void): void {
     const { headers, body } = frame;
-    const replyTo = headers.get('reply-to');
+    const replyHeader = headers.has('JMSReplyTo') && !headers.has('reply-to') ? 'JMSReplyTo' : 'reply-to';
+    const replyTo = headers.get(replyHeader);
     if (replyTo !== undefined && isTemporary(replyTo))
-      return this.#subscriptions.withTemporary(shortIn(headers, 'reply-to')!, (queue) => {
-        headers.set('reply-to', queue);
+      return this.#subscriptions.withTemporary(shortIn(headers, replyHeader)!, (queue) => {
+        headers.set(replyHeader, queue);
         this.send(frame, take);
       });
     const targets = this.#targetsOf(required(frame, 'destination'), headers);
@@ -107,10 +108,16 @@ export class Sending {
         !target.isCompared &&
         (hasTerms(headers) ? !this.#subscriptions.consumes(name) : client.subscriber.isPassing(name));
       target.isCompared = true;
-      if (mustCompare || !client.subscriber.hasQueue(name))
-        return declareNamed(client, target.destination, headers, () => this.#declare(targets, at + 1, headers, then));
-      const prepare = hasGroup(headers) ? client.channel.groupsPreparation(name) : null;
-      if (prepare !== null) return prepare(client.ask(() => this.#declare(targets, at + 1, headers, then)));
+      const mustDeclare = mustCompare || !client.subscriber.hasQueue(name);
+      const mayNeedGroups = hasGroup(headers);
+      if (!mustDeclare && !(mayNeedGroups && client.channel.groupsPreparation(name) !== null)) continue;
+      const next = () => this.#declare(targets, at + 1, headers, then);
+      const prepareGroups = () => {
+        const prepare = mayNeedGroups ? client.channel.groupsPreparation(name) : null;
+        if (prepare === null) next();
+        else prepare(client.ask(next));
+      };
+      return mustDeclare ? declareNamed(client, target.destination, headers, prepareGroups) : prepareGroups();
     }
     // A queue that was deleted meanwhile would have taken the message with it.
     const isThere = ({ destination: { kind, key } }: Target) => kind !== 'queue' || client.subscriber.hasQueue(key);

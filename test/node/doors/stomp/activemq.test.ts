@@ -8,6 +8,7 @@ import { replyToText } from '../../../../node/doors/stomp/destinations.ts';
 import { parseAddress } from '../../../../node/message/addresses.ts';
 import { Script as AmqpScript } from '../../../support/amqp10-world.ts';
 import { sourceOf } from '../../../support/jms-script.ts';
+import { redisIn } from '../../../support/redis-world.ts';
 import { StompWorld } from '../../../support/stomp-world.ts';
 
 async function scene() {
@@ -188,12 +189,23 @@ describe('a STOMP message', () => {
       const link = await jms.sender('queue://q');
       for (const body of 'abcd')
         if (sender === 'JMS') await link.publish({ body, group_id: 'g' });
-        else await stomp.do('SEND', { destination: '/queue/q', JMSXGroupID: 'g' }, body);
+        else await stomp.do('SEND', { destination: '/queue/q', JMSXGroupID: 'g', durable: true }, body);
       expect([await workers[0]!.heard(), await workers[1]!.heard()]).toEqual([[...'abcd'], []]);
       // The queue still agrees with its first declaration.
       await stomp.do('SEND', { destination: '/queue/q', durable: true });
     },
   );
+
+  it('with a group is rejected by a queue that Redis clients use, which stays their list', async () => {
+    const { world, jms, stomp } = await scene();
+    const redis = await redisIn(world, 1);
+    await stomp.do('SEND', { destination: 'q' }, 'a');
+    expect(await redis.ask('LPOP q')).toBe('a');
+    await stomp.do('SEND', { destination: 'q', JMSXGroupID: '' }, 'b');
+    expect(await stomp.ask('SEND', { destination: 'q', JMSXGroupID: 'g' })).toContain('Redis list');
+    await (await jms.sender('queue://q')).publish({ body: 'c', group_id: 'g' });
+    expect(await redis.all('LPOP q', 'LPOP q')).toEqual(['b', null]);
+  });
 
   it('shows its x- headers as properties, and may name the JMS fields as Artemis does', async () => {
     const { jms, stomp } = await scene();
