@@ -709,12 +709,14 @@ export function bindingRefusal(session: SessionContext, binding: Binding): Broke
 /** Returns the error if the user may not read these messages of an exchange, else null. */
 export function sourceRefusal(
   session: SessionContext,
-  { source, routingKey }: Pick<Binding, 'source' | 'routingKey'>,
+  { source, routingKey, arguments: args }: Pick<Binding, 'source' | 'routingKey'> & Partial<Binding>,
 ): BrokerError | null {
   const { rights } = session;
   const refused = rights.refusal('bind and unbind', 'source', source);
   if (refused !== null || routingTypeIn(session, source) !== 'topic') return refused;
-  return rights.topicRefusal('read', source, routingKey);
+  return args?.[splitDotsArgument] === true
+    ? rights.importedBindingRefusal(source, routingKey)
+    : rights.topicRefusal('read', source, routingKey);
 }
 
 /** A stream that becomes a partition follows the settings of its topic, which can remove its records. */

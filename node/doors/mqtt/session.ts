@@ -358,7 +358,6 @@ export class Session {
       });
     const imported = withSplitDots(pattern);
     const [before, importedBefore] = [this.subscriptions.get(pattern), this.subscriptions.get(imported)];
-    if (before?.splitsDots && isSame(before, options)) return reply({ ok: true, value: undefined });
     // A broadcast can come before the reply.
     this.#set(pattern, options);
     const added: Reply<void> = (outcome) => {

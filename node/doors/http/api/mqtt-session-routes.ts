@@ -7,6 +7,7 @@ import { identityOf } from '../../../access/logins.ts';
 import { only, seesAll, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { flatMapInTurns } from '../../../base/turns.ts';
+import { withSplitDots } from '../../../broker/mqtt-imports.ts';
 import { clientIdOf, optionsOf, sessionQueueOf, shareQueueOf } from '../../../broker/mqtt-names.ts';
 import { subscribersExchange } from '../../../broker/names.ts';
 import { type Connection, MqttSession, type MqttSubscription } from '../../../http-answers/index.ts';
@@ -143,8 +144,15 @@ const latestOf = (connections: readonly Connection[], vhost: string, clientId: s
     .filter((row) => row.user_provided_name === clientId && row.vhost === vhost)
     .sort((a, b) => b.connected_at - a.connected_at)[0];
 
-const bindingsOf = (metadata: MetadataView, { vhost, name }: QueueRecord): BindingRecord[] =>
-  [...metadata.bindingsTo(vhost, 'queue', name)].filter(({ source }) => source === subscribersExchange);
+/** Leaves out an imported binding if the client has subscribed to its filter again. */
+function bindingsOf(metadata: MetadataView, { vhost, name }: QueueRecord): BindingRecord[] {
+  const all = [...metadata.bindingsTo(vhost, 'queue', name)].filter(({ source }) => source === subscribersExchange);
+  const { imported = [], own = [] } = Object.groupBy(all, (one) =>
+    optionsOf(one.arguments).splitsDots ? 'imported' : 'own',
+  );
+  const repeated = new Set(imported.length === 0 ? [] : own.map(({ routingKey }) => withSplitDots(routingKey)));
+  return [...imported.filter(({ routingKey }) => !repeated.has(routingKey)), ...own];
+}
 
 function describeSubscription({ routingKey, arguments: given }: BindingRecord): MqttSubscription[] {
   const filter = filterOf(routingKey);

@@ -57,7 +57,7 @@ it('keeps matching when its client repeats the filter, takes the new options, an
   let device = await world.connect(1, session);
   await device.subscribe(['a.b/c', 'plain/key', 'x/y.z']);
   await device.unsubscribe('x/y.z');
-  expect(keysOf(world).sort()).toEqual(['a.b.c', 'a/b.c', 'plain.key']);
+  expect(keysOf(world).sort()).toEqual(['a.b.c', 'a/b.c', 'plain.key', 'plain.key']);
   for (let round = 0; round < 2; round++) {
     for (const topic of ['a.b/c', 'a/b/c', 'plain.key', 'x/y.z']) device.publish(topic, 'x');
     expect(await device.heard()).toEqual(['a.b/c x q1', 'a/b/c x q1', 'plain.key x q1']);
@@ -89,7 +89,10 @@ it.each([
   await world.change({ kind: 'setTopicPermission', ...user, exchange: 'amq.topic', write: '', read });
   const device = await world.connect(1, { ...session, username: user.user, password: Buffer.from(user.user) });
   expect(device.connack?.code).toBe(returnCode);
-  if (returnCode === 0) expect(await device.subscribe(['users/john.doe/#', 'users/john/doe/x'])).toEqual([1, 0x80]);
+  if (returnCode !== 0) return;
+  expect(await device.subscribe(['users/john.doe/#', 'users/john/doe/x'])).toEqual([1, 0x80]);
+  await device.unsubscribe('users/john.doe/#');
+  expect([device.isClosed, keysOf(world)]).toEqual([false, []]);
 });
 
 it('lets no user with topic permissions widen a binding in that way', async () => {
