@@ -151,6 +151,8 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
       client.publishAsync(topic, payload, { qos: 1, retain: true, ...more });
     await retain(old, 'news/1', 'subscribed');
     await retain(old, 'küche/v1.2/temp', '21', { properties: { ...properties, messageExpiryInterval: 1_000 } });
+    await old.subscribeAsync('dev/10.0.0.1', { qos: 1 });
+    await retain(old, 'dev/10.0.0.1', 'dotted');
     await retain(old, 'large', Buffer.alloc(1_000_000, 7));
     for (const topic of ['changes', 'is/deleted', 'newer/here']) await retain(old, topic, 'first');
     await retain(old, 'qos0', 'x', { qos: 0 });
@@ -160,7 +162,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
 
     const unlisted = await migrate('--once').ended;
     expect([unlisted.code, unlisted.out]).toEqual([1, expect.stringContaining(listCommand)]);
-    expect(Object.keys(await retainedHere()).sort()).toEqual(['newer/here', 'news/1']);
+    expect(Object.keys(await retainedHere()).sort()).toEqual(['dev/10/0/0/1', 'newer/here', 'news/1']);
 
     const file = join(folder, 'topics.txt');
     writeFileSync(file, await rabbit.shell(listCommand));
@@ -186,15 +188,26 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
       ),
     ).toEqual({
       ...{ 'news/1': 'subscribed q1', 'küche/v1.2/temp': '21 q1', large: '1000000 q1' },
-      ...{ changes: 'second q1', 'is/new': 'late q1', 'newer/here': 'newer q1', qos0: 'x q0' },
+      ...{
+        'dev/10.0.0.1': 'dotted q1',
+        changes: 'second q1',
+        'is/new': 'late q1',
+        'newer/here': 'newer q1',
+        qos0: 'x q0',
+      },
     });
     expect(found['küche/v1.2/temp']!.properties).toMatchObject(properties);
     expect(found['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeLessThan(1_000);
     expect(got).toEqual([]);
 
     await retain(listener, 'changes', '');
+    const { client: late } = await connect(there());
+    await retain(late, 'küche/v1.2/temp', '21', { properties: { ...properties, messageExpiryInterval: 5_000 } });
+    await late.endAsync();
     expect((await migrate('--once', '--retained-topics', file).ended).code).toBe(0);
-    expect(Object.keys(await retainedHere())).not.toContain('changes');
+    const renewed = await retainedHere();
+    expect(Object.keys(renewed)).not.toContain('changes');
+    expect(renewed['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeGreaterThan(4_000);
     await askApi(cluster().nodes[0]!.http, 'DELETE', 'queues/%2F/amq.retained/contents');
     expect((await migrate('--once', '--retained-topics', file).ended).code).toBe(0);
     expect(Object.keys(await retainedHere())).toContain('changes');
@@ -211,12 +224,14 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
       const { value } = await askApi(cluster().nodes[0]!.http, 'GET', `mqtt-sessions/%2F/${clientId}`);
       return (value.subscriptions as { filter: string }[]).map(({ filter }) => filter).sort();
     };
-    for (const clientId of ['moved', 'stays']) await change(there(), clientId, ['a/#', 'b/#']);
+    for (const clientId of ['moved', 'stays', 'tidy']) await change(there(), clientId, ['a/#', 'b/#']);
     expect((await migrate('--once', '--leave-retained').ended).code).toBe(0);
     await change(here(), 'moved', ['c/#'], ['a/#']);
     await change(there(), 'stays', ['c/#'], ['a/#']);
+    await change(there(), 'tidy', [], ['a/#', 'b/#']);
+    await change(here(), 'tidy', ['b/#', 'c/#']);
     expect((await migrate('--once', '--leave-retained').ended).code).toBe(0);
-    for (const clientId of ['moved', 'stays']) expect(await filtersOf(clientId)).toEqual(['b/#', 'c/#']);
+    for (const clientId of ['moved', 'stays', 'tidy']) expect(await filtersOf(clientId)).toEqual(['b/#', 'c/#']);
   }, 240_000);
 
   test('is checked without a Warren cluster, and stays unchanged', async () => {
@@ -237,7 +252,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     );
     const { moves, differences, blocked } = JSON.parse(stdout);
     expect([code, blocked]).toMatchObject([1, [{ what: expect.stringContaining("vhost 'closed' cannot be read") }]]);
-    expect(moves).toContain(`persistent MQTT sessions: ${deviceCount + 2}`);
+    expect(moves).toContain(`persistent MQTT sessions: ${deviceCount + 3}`);
     expect(JSON.stringify(differences)).toMatch(/Set mqtt.port.*--retained-topics/);
     expect(await askApi(http, 'GET', 'definitions')).toEqual(before);
   }, 120_000);

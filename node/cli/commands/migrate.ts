@@ -22,6 +22,7 @@ import {
   withRivalsPaused,
 } from '../../migration/definitions.ts';
 import { hasExpiry, isMqttSession, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
+import { compareSessions } from '../../migration/sessions.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient, usageError } from '../errors.ts';
@@ -32,7 +33,6 @@ import { withoutEndangering } from '../migrate/policies.ts';
 import { QueueMoves } from '../migrate/queue-moves.ts';
 import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
 import { RetainedCopies } from '../migrate/retained.ts';
-import { compareSessions } from '../migrate/sessions.ts';
 import { MigrateTarget } from '../migrate/target.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
@@ -48,7 +48,6 @@ interface ConnectionRow {
   readonly name: string;
   /** Missing until the client has named it. */
   readonly vhost?: string | null;
-  readonly protocol?: string;
   readonly client_properties?: { readonly connection_name?: string; readonly client_id?: string };
 }
 
@@ -207,10 +206,7 @@ class Migration {
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
     const absent = this.#noticeAbsent(survey);
     survey.pending.push(...delayed, ...absent);
-    const connections = await this.#connections();
-    const clients = connections.map(clientNameOf);
-    if (connections.some(({ protocol }) => protocol?.includes('MQTT') !== false))
-      await this.#retained?.markListOutdated();
+    const clients = await this.#clients();
     // A count that was stopped found fewer messages than there are.
     stopping.throwIfAborted();
     this.#tell(survey, clients);
@@ -231,7 +227,10 @@ class Migration {
         ? quietMilliseconds >= ageMilliseconds
         : wereTried && idleMilliseconds >= Math.max(ageMilliseconds, address.timeoutMilliseconds);
     if (!isDue || absent.length > 0) return false;
-    const missingList = isOnce || clients.length > 0 ? null : (this.#retained?.missingList ?? null);
+    const missingList =
+      isOnce || clients.length > 0
+        ? null
+        : (this.#retained?.missingList(Date.now() - (performance.now() - this.#activeAt)) ?? null);
     if (missingList === null) await this.#finish(survey, pending, clients.length);
     else this.#noteOnce(missingList);
     return missingList === null;
@@ -327,14 +326,15 @@ class Migration {
     return without(there, { queues: brief.filter((queue) => counts.get(queue)?.consumers !== 0) });
   }
 
-  /** Returns RabbitMQ's connections in the wanted virtual hosts, without those of this command. */
-  async #connections(): Promise<readonly ConnectionRow[]> {
-    const columns = 'name,vhost,protocol,client_properties.connection_name,client_properties.client_id';
+  /** Returns RabbitMQ's clients in the wanted virtual hosts, without this command. */
+  async #clients(): Promise<readonly string[]> {
+    const columns = 'name,vhost,client_properties.connection_name,client_properties.client_id';
     const wanted = this.#call.given.text('vhost');
     const rows = await this.#there.read<readonly ConnectionRow[]>('/api/connections', { columns });
     return rows
       .filter(({ vhost }) => wanted === undefined || (vhost ?? wanted) === wanted)
-      .filter((row) => clientNameOf(row) !== this.#moves.name);
+      .map(({ name, client_properties: properties }) => properties?.connection_name ?? properties?.client_id ?? name)
+      .filter((name) => name !== this.#moves.name);
   }
 
   /** Prints the progress. `clients` null: unknown. */
@@ -404,9 +404,6 @@ class Migration {
     );
   }
 }
-
-const clientNameOf = ({ name, client_properties: properties }: ConnectionRow): string =>
-  properties?.connection_name ?? properties?.client_id ?? name;
 
 const readDefinitions = (api: Api) => api.read<Definitions>('/api/definitions');
 

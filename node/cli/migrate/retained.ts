@@ -1,6 +1,6 @@
 // Copies RabbitMQ's retained MQTT messages. Each RabbitMQ node has its own, so every node is read.
 //
-// State owned: the bindings seen so far, and the records of the last copy.
+// State owned: the bindings seen so far.
 
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
@@ -13,7 +13,6 @@ import type { Given } from '../command.ts';
 import { usageError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
 import { readFile } from '../secret.ts';
-import type { CopyRecord } from './copy-record.ts';
 import { mqttAddressesOf } from './other-broker.ts';
 import { nodesLeftOut } from './queue-survey.ts';
 import type { MigrateTarget } from './target.ts';
@@ -42,8 +41,7 @@ export class RetainedCopies {
   readonly #options: RetainedOptions;
   /** A clean session takes its bindings with it when its client moves, so they are remembered. */
   readonly #bindings = new Map<string, Binding>();
-  /** Those of the last copy. Empty if RabbitMQ does not listen for MQTT. */
-  #records: readonly CopyRecord[] = [];
+  #hasMqtt = false;
 
   constructor(options: RetainedOptions) {
     this.#options = options;
@@ -56,7 +54,8 @@ export class RetainedCopies {
   async copy(): Promise<string[]> {
     const { given, there, nodes, address, target, note } = this.#options;
     const sources = await mqttAddressesOf(nodes.length > 0 ? nodes : [there], given, address);
-    if (sources.length === 0) return [];
+    this.#hasMqtt = sources.length > 0;
+    if (!this.#hasMqtt) return [];
     const file = given.text('retained-topics');
     const listed = file === undefined ? null : readList(file);
     const left = listed === null ? [unlistedTopics] : [];
@@ -73,16 +72,15 @@ export class RetainedCopies {
         this.#bindings.set(JSON.stringify([one.vhost, one.source, one.destination, one.routing_key]), one);
     const rows =
       wanted === undefined ? await there.read<readonly { name: string }[]>('/api/vhosts') : [{ name: wanted }];
-    const records = new Map<string, CopyRecord>();
-    for (const { name } of rows) records.set(name, await target.recordOf(name));
-    this.#records = [...records.values()];
-    const found = retainedTopicsOf(listed ?? [], [...this.#bindings.values()]);
+    // A topic whose message was deleted there is in no later list.
+    const copied: RetainedTopic[] = [];
+    for (const { name: vhost } of rows)
+      for (const topic of (await target.recordOf(vhost)).names('retained')) copied.push({ vhost, topic });
     let count = 0;
-    for (const [vhost, record] of records) {
-      // A topic whose message was deleted there is in no later list.
-      const topics = [...new Set([...(found.get(vhost) ?? []), ...record.names('retained')])];
+    for (const [vhost, topics] of retainedTopicsOf([...copied, ...(listed ?? [])], [...this.#bindings.values()])) {
+      if ((wanted ?? vhost) !== vhost) continue;
       try {
-        if (topics.length > 0) count += await this.#copyVhost(sources, vhost, topics, left);
+        count += await this.#copyVhost(sources, vhost, topics, left);
       } catch (error) {
         this.#options.signal.throwIfAborted();
         left.push(
@@ -94,23 +92,13 @@ export class RetainedCopies {
     return left;
   }
 
-  /** Call this while an MQTT client is connected to RabbitMQ: it may retain a message for a topic that the present list lacks. */
-  async markListOutdated(): Promise<void> {
-    const file = this.#options.given.text('retained-topics');
-    const [record] = this.#records;
-    if (file === undefined || record === undefined) return;
-    record.add('list', '', versionOf(file));
-    await record.save();
-  }
-
-  /** Returns what the user must do before the last copy, or null. */
-  get missingList(): string | null {
+  /** Returns what the user must do before the last copy, or null. `since`: when a client was last active, in milliseconds since 1970. */
+  missingList(since: number): string | null {
     const { given } = this.#options;
     const file = given.text('retained-topics');
-    if (file === undefined || this.#records.length === 0 || given.has('leave-retained')) return null;
-    const version = versionOf(file);
-    if (version !== null && !this.#records.some((record) => record.has('list', '', version)) && readList(file) !== null)
-      return null;
+    if (file === undefined || !this.#hasMqtt || given.has('leave-retained')) return null;
+    const writtenAt = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    if (writtenAt > since && readList(file) !== null) return null;
     return `waiting for a new ${file}, because MQTT clients may have retained messages for further topics since it was written. Run this on a RabbitMQ node: ${listCommand} > ${file}`;
   }
 
@@ -133,17 +121,23 @@ export class RetainedCopies {
       const [first, own] = [found.get(topic), hash('sha256', payload)];
       if (first !== undefined) return void (first === own || disputed.add(topic));
       found.set(topic, own);
-      const content = { ...message, expiry_seconds: undefined };
-      if (record.has('retained', topic, content)) return;
+      const { expiry_seconds: seconds, ...content } = message;
+      const expiresAt = seconds ? Math.round(Date.now() / 1000) + seconds : 0;
+      if (record.has('retained', topic, content, expiresAt)) return;
       try {
         if ((await target.storeRetained(vhost, message)) && payload !== '') count++;
-        record.add('retained', topic, content);
+        record.add('retained', topic, content, expiresAt);
       } catch (error) {
         left.push(`the retained MQTT message of '${topic}' in vhost '${vhost}': ${(error as Error).message}`);
       }
     };
     let [read, reportedAt] = [0, performance.now()];
     try {
+      // A new list can show that a topic has dots where a subscription suggested slashes.
+      for (const topic of new Set(record.names('retained')).difference(new Set(topics))) {
+        await target.storeRetained(vhost, { topic, payload: '' });
+        record.delete('retained', topic);
+      }
       for (const source of sources)
         for await (const messages of readRetained(source, vhost, clientId, topics, signal)) {
           await Promise.all(messages.map((message) => copy(message, source === sources.at(-1))));
@@ -170,5 +164,3 @@ function readList(file: string): RetainedTopic[] | null {
   const text = decodeText(readFile('retained-topics', file));
   return text.ok ? parseTopicList(text.value) : null;
 }
-
-const versionOf = (file: string): number | null => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? null;

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ImportedRetained, Restored, Upgrade } from '../../http-answers/index.ts';
+import { CopyRecord, recordTopic } from '../../migration/copy-record.ts';
 import type { Place } from '../../migration/mover.ts';
 import type { RetainedMessage } from '../../migration/mqtt-source.ts';
 import {
@@ -16,10 +17,9 @@ import {
   type QueueRow,
   queueColumns,
 } from '../../migration/queue-rules.ts';
+import type { BindingRow } from '../../migration/sessions.ts';
 import { type Answer, type Api, pathOf, type Question } from '../api.ts';
 import { CommandError, isTransient, transientStatus } from '../errors.ts';
-import { CopyRecord, recordTopic } from './copy-record.ts';
-import type { BindingRow } from './sessions.ts';
 
 const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;

@@ -3,21 +3,24 @@
 //
 // The record is itself a retained message. It is therefore deleted together with the copies, such as after a rehearsal.
 //
-// State owned: a hash of each item's content, by kind and name.
+// State owned: a hash of each item's content and its expiry, by kind and name.
 
 import { hash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 export const recordTopic = '$SYS/migrate/copied';
 
-/** `list`: a version of the file `--retained-topics` that is known to be outdated. */
-type Kind = 'retained' | 'session' | 'list';
+type Kind = 'retained' | 'session';
+type Entry = readonly [hash: string, expiresAt: number];
+
+/** Two readings of one message give slightly different expiry times. */
+const expiryToleranceSeconds = 5;
 
 const hashOf = (content: unknown): string => hash('sha256', JSON.stringify(content), 'base64').slice(0, 8);
 
 export class CopyRecord {
   readonly #write: (payload: string) => Promise<void>;
-  readonly #entries: Map<string, string>;
+  readonly #entries: Map<string, Entry>;
   #isChanged = false;
 
   /** `saved`, and the payload for `write`, are in base64. `saved` is empty before the first copy. */
@@ -26,8 +29,10 @@ export class CopyRecord {
     this.#entries = new Map(saved === '' ? [] : JSON.parse(`${gunzipSync(Buffer.from(saved, 'base64'))}`));
   }
 
-  has(kind: Kind, name: string, content: unknown): boolean {
-    return this.#entries.get(`${kind} ${name}`) === hashOf(content);
+  /** `expiresAt`: in seconds since 1970; 0: never. A message that was retained again with another expiry counts as changed. */
+  has(kind: Kind, name: string, content: unknown, expiresAt = 0): boolean {
+    const [known, knownExpiry = 0] = this.#entries.get(`${kind} ${name}`) ?? [];
+    return known === hashOf(content) && Math.abs(expiresAt - knownExpiry) <= expiryToleranceSeconds;
   }
 
   names(kind: Kind): string[] {
@@ -36,9 +41,13 @@ export class CopyRecord {
       .map((key) => key.slice(kind.length + 1));
   }
 
-  add(kind: Kind, name: string, content: unknown): void {
-    this.#isChanged ||= !this.has(kind, name, content);
-    this.#entries.set(`${kind} ${name}`, hashOf(content));
+  add(kind: Kind, name: string, content: unknown, expiresAt = 0): void {
+    this.#isChanged = true;
+    this.#entries.set(`${kind} ${name}`, [hashOf(content), expiresAt]);
+  }
+
+  delete(kind: Kind, name: string): void {
+    if (this.#entries.delete(`${kind} ${name}`)) this.#isChanged = true;
   }
 
   async save(): Promise<void> {

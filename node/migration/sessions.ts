@@ -1,11 +1,12 @@
 // Keeps the subscriptions of imported MQTT sessions in step with RabbitMQ. A session that changes there still has its client there, so its copy follows.
 // A session that is unchanged there is left alone, because its client may have moved and changed it here.
 
-import { bindsSession } from '../../broker/mqtt-imports.ts';
-import { optionsOf } from '../../broker/mqtt-names.ts';
-import { type Definitions, missingDefinitions } from '../../migration/definitions.ts';
-import { labelOf, type QueueRow } from '../../migration/queue-rules.ts';
+import { hash } from 'node:crypto';
+import { bindsSession } from '../broker/mqtt-imports.ts';
+import { optionsOf } from '../broker/mqtt-names.ts';
 import type { CopyRecord } from './copy-record.ts';
+import { type Definitions, missingDefinitions } from './definitions.ts';
+import { labelOf, type QueueRow } from './queue-rules.ts';
 
 export interface BindingRow {
   readonly vhost: string;
@@ -27,6 +28,8 @@ export interface SessionChanges {
 }
 
 const sessionOf = ({ vhost, destination: name }: BindingRow): string => labelOf({ vhost, name });
+/** MQTT clients can read the record, so it has no client ids. */
+const recordNameOf = (label: string): string => hash('sha256', label, 'base64').slice(0, 12);
 const bindingsIn = (definitions: Definitions) => (definitions.bindings ?? []) as readonly BindingRow[];
 const queuesIn = (definitions: Definitions) => (definitions.queues ?? []) as readonly QueueRow[];
 
@@ -44,7 +47,7 @@ export async function compareSessions(
   const [unchanged, changed] = [new Set<string>(), new Map<string, CopyRecord>()];
   for (const queue of sessions) {
     const [label, record] = [labelOf(queue), await recordOf(queue.vhost)];
-    if (present.has(label) && record.has('session', label, contentOf(label))) unchanged.add(label);
+    if (present.has(label) && record.has('session', recordNameOf(label), contentOf(label))) unchanged.add(label);
     else changed.set(label, record);
   }
   const imported = bindingsIn(here).filter(
@@ -59,7 +62,7 @@ export async function compareSessions(
     wanted: { ...there, bindings },
     ended: bindingsIn(missingDefinitions({ bindings: imported }, { bindings }, undefined)),
     async record() {
-      for (const [label, record] of changed) record.add('session', label, contentOf(label));
+      for (const [label, record] of changed) record.add('session', recordNameOf(label), contentOf(label));
       for (const record of new Set(changed.values())) await record.save();
     },
   };
