@@ -16,7 +16,8 @@ export function groupsPreparation(session: SessionContext, name: string): ((repl
   const own = queue && cluster.metadata.ownArguments(queue.uid);
   if (queue === undefined || own === undefined) return null;
   const isPlain = Object.entries(own).every(([key, value]) => key === 'x-queue-type' && value === 'classic');
-  if (!isPlain || isSessionQueue(name)) return null;
+  // Without that permission the publish itself is rejected.
+  if (!isPlain || isSessionQueue(name) || !session.rights.has('write', 'exchange', '')) return null;
   const { shard, uid } = queue;
   return (reply) => {
     const answer = (result: unknown) =>

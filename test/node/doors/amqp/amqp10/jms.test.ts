@@ -111,6 +111,19 @@ describe('a destination', () => {
     expect([await world.ready('other'), await world.ready('own')]).toEqual([null, 1]);
   });
 
+  it('gets groups only from a user who may publish to it', async () => {
+    const world = await Amqp10World.start({ nodes: 1 });
+    await (await world.connect()).fill('q', []);
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    const { metadata } = world.cluster.node(1).cluster;
+    for (const write of ['', '.*']) {
+      await world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '', write, read: '' });
+      const link = await (await world.connect(1, { user: 'u' })).sender(composite('target'));
+      await link.publish({ body: 'a', to: 'queue://q', group_id: 'g' });
+      expect('x-message-groups' in metadata.ownArguments(metadata.queue('/', 'q')!.uid)!).toBe(write !== '');
+    }
+  });
+
   it('that is a topic takes a message without a subscriber; a temporary one reaches its own', async () => {
     const client = await (await Amqp10World.start({ nodes: 1 })).connect();
     const temporary = (await client.sender(dynamic('temporary-topic'))).terminus.text(0, '')!;
