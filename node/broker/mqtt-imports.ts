@@ -18,6 +18,9 @@ export interface ExportedBinding {
   readonly arguments?: unknown;
 }
 
+/** This global parameter exists from the first copy of retained messages until `warren migrate` is done. */
+export const migrationParameter = 'migrate_retained';
+
 const optionsArgument = 'x-mqtt-subscription-opts';
 
 /** Returns the queue that holds the messages of one of RabbitMQ's queues. It differs only for the QoS 0 queue of a session. */

@@ -243,6 +243,14 @@ export function without(definitions: Definitions, unwanted: Definitions): Defini
   };
 }
 
+/** Returns the `known` definitions with the `latest` MQTT sessions and bindings. Other new queues and exchanges are left out, with their bindings. */
+export function withNewRoutes(known: Definitions, latest: Definitions): Definitions {
+  const added = missingDefinitions(latest, known, undefined);
+  const others = itemsOf(added, 'queues').filter(({ name }) => !isSessionQueue(name));
+  const { queues, bindings } = without(latest, { queues: others, exchanges: added.exchanges });
+  return { ...known, queues, bindings };
+}
+
 export const hasItems = (definitions: Definitions): boolean =>
   Object.keys(names).some((section) => itemsOf(definitions, section).length > 0);
 

@@ -171,6 +171,8 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     await retain(old, 'changes', 'second');
     await retain(old, 'is/deleted', '');
     await retain(old, 'is/new', 'late');
+    await retain(old, 'alarm', 'fire');
+    await retain(listener, 'alarm', '');
     await until(() => command.out().includes('still connected'), 60_000);
     await old.endAsync();
     await until(() => command.errors().includes(`waiting for a new ${file}`), 60_000);
@@ -198,7 +200,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     });
     expect(found['küche/v1.2/temp']!.properties).toMatchObject(properties);
     expect(found['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeLessThan(1_000);
-    expect(got).toEqual([]);
+    expect(got.map(({ topic }) => topic)).toEqual(['alarm']);
 
     await retain(listener, 'changes', '');
     const { client: late } = await connect(there());

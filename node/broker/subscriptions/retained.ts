@@ -29,6 +29,7 @@ import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
 import { beingRestored, metadataUnavailable } from '../unavailable.ts';
 import type { RetainedPage } from './api.ts';
+import { deletionMarkerOf } from './retained-deletions.ts';
 
 const question = 'last values';
 /** A page ends once its bodies have this size. */
@@ -61,7 +62,12 @@ export class Retained {
 
   store(request: PublishRequest, isWill: boolean, reply: Reply<void>): void {
     const lastValuesMax = isWill ? Number.MAX_SAFE_INTEGER : this.#session.broker.options.retainedMax;
-    this.withQueue(reply, (queue) => this.#store(queue, request, { ...noExtras, lastValuesMax }, reply));
+    this.withQueue(reply, (queue) => {
+      const marker = deletionMarkerOf(this.#session.broker.cluster.metadata, request);
+      // Both take the same pipe, so the deletion's result also covers its marker.
+      if (marker !== null) this.#store(queue, marker, { ...noExtras, lastValuesMax }, () => {});
+      this.#store(queue, request, { ...noExtras, lastValuesMax }, reply);
+    });
   }
 
   /** As `BrokerSubscriber.replaceRetained`. */

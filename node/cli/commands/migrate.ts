@@ -17,6 +17,7 @@ import {
   missingDefinitions,
   warningsOf,
   withImportedSessions,
+  withNewRoutes,
   without,
   withoutVanished,
   withRivalsPaused,
@@ -174,6 +175,7 @@ class Migration {
     for (const line of (await this.#retained?.copy()) ?? []) this.#noteOnce(line);
     this.#noteOnce('ready: clients can move to Warren now');
     this.#activeAt = this.#unsureAt = performance.now();
+    void this.#followRoutes();
     for (let failingSince: number | null = null; ;) {
       const before = this.#moves.moved;
       try {
@@ -189,6 +191,14 @@ class Migration {
       const share = this.#moves.moved === before ? pauseShares.idle : pauseShares.moving;
       await sleep(ageMilliseconds * share, undefined, { signal: stopping });
     }
+  }
+
+  /** A round can last minutes, and a client that has moved must not wait that long for its last bindings. The next round reports any failure. */
+  async #followRoutes(): Promise<void> {
+    const { ageMilliseconds, stopping, aborting } = this.#options;
+    const signal = AbortSignal.any([stopping, aborting]);
+    while (await sleep(ageMilliseconds / 2, true, { signal, ref: false }).catch(() => false))
+      if (performance.now() - this.#importedAt > ageMilliseconds / 2) await this.#import('routes').catch(() => {});
   }
 
   /** Counts all queues and moves what waits. Returns true if the migration is complete; throws if it cannot be completed. */
@@ -279,12 +289,14 @@ class Migration {
   /**
    * Imports what this cluster lacks, one import at a time. `new`: only what was made there since the last import, so items that were deleted here stay so.
    * Queues and exchanges may have deleted themselves, so they come again with the next new item, or if they are `needed`.
+   * `routes`: only new bindings and MQTT sessions, because policies must not change while a queue is being moved.
    */
-  #import(which: 'missing' | 'new' | 'needed'): Promise<void> {
+  #import(which: 'missing' | 'new' | 'routes' | 'needed'): Promise<void> {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
-      const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
+      const [all, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
+      const there = which === 'routes' ? withNewRoutes(this.#imported, all) : all;
       const queues = (missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[];
       await this.#target.watchQueues(queues);
       for (const warning of warningsOf(there, here, vhost)) this.#noteOnce(warning);
@@ -297,7 +309,7 @@ class Migration {
       const missingBut = (known: Definitions) =>
         missingDefinitions(missingDefinitions(sessions.wanted, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
-      if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
+      if (which === 'missing' || hasItems(which === 'needed' ? missing : missingBut(this.#imported))) {
         const safe = await withoutEndangering(withRivalsPaused(missing), this.#here, this.#target, this.#noteOnce);
         const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
@@ -307,7 +319,7 @@ class Migration {
       for (const binding of sessions.ended) await this.#target.unbind(binding);
       await sessions.record();
       this.#imported = there;
-      this.#importedAt = performance.now();
+      if (which !== 'routes') this.#importedAt = performance.now();
     };
     const importing = this.#importing.then(run, run);
     this.#importing = importing;
@@ -395,6 +407,7 @@ class Migration {
       refusal !== null && `the last import failed: ${refusal}`,
     ].filter((reason) => reason !== false);
     if (reasons.length > 0) throw new CommandError(`not done: ${reasons.join('; ')}`);
+    if (!given.has('once')) await this.#retained?.end();
     if (isJson) return;
     const empty = `no message waits there${streams.length > 0 ? ' but the records of streams' : ''}`;
     printer.line(

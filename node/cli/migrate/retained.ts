@@ -56,6 +56,7 @@ export class RetainedCopies {
     const sources = await mqttAddressesOf(nodes.length > 0 ? nodes : [there], given, address);
     this.#hasMqtt = sources.length > 0;
     if (!this.#hasMqtt) return [];
+    await target.trackRetainedDeletions(true);
     const file = given.text('retained-topics');
     const listed = file === undefined ? null : readList(file);
     const left = listed === null ? [unlistedTopics] : [];
@@ -90,6 +91,11 @@ export class RetainedCopies {
     }
     if (count > 0) note(`${countOf(count, 'retained MQTT message')} copied`);
     return left;
+  }
+
+  /** Call this when no client is left in RabbitMQ, and the last copy is complete. */
+  async end(): Promise<void> {
+    if (this.#hasMqtt) await this.#options.target.trackRetainedDeletions(false);
   }
 
   /** Returns what the user must do before the last copy, or null. `since`: when a client was last active, in milliseconds since 1970. */

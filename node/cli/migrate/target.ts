@@ -17,6 +17,7 @@ import {
   type QueueRow,
   queueColumns,
 } from '../../migration/queue-rules.ts';
+import { migrationParameter } from '../../migration/retained-topics.ts';
 import type { BindingRow } from '../../migration/sessions.ts';
 import { type Answer, type Api, pathOf, type Question } from '../api.ts';
 import { CommandError, isTransient, transientStatus } from '../errors.ts';
@@ -208,6 +209,16 @@ export class MigrateTarget {
         );
       });
     });
+  }
+
+  /** While this is on, the cluster remembers which retained messages its clients delete. */
+  async trackRetainedDeletions(isOn: boolean): Promise<void> {
+    const question: Question = isOn ? { method: 'PUT', body: { value: true } } : { method: 'DELETE' };
+    await this.#ask(
+      { vhost: '/', name: migrationParameter },
+      pathOf('global-parameters', migrationParameter),
+      question,
+    );
   }
 
   async unbind({ vhost, source, destination: name, properties_key: key }: BindingRow): Promise<void> {

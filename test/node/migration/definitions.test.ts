@@ -5,6 +5,7 @@ import {
   differentDefinitions,
   missingDefinitions,
   warningsOf,
+  withNewRoutes,
   withoutVanished,
   withRivalsPaused,
 } from '../../../node/migration/definitions.ts';
@@ -109,4 +110,24 @@ it('warns of a shovel that can meet a message without a queue, and takes the rem
   const warns = (value: object) => warningsOf(withShovel(value), {}, undefined).join().includes('dest-unroutable');
   expect([{ 'dest-exchange': 'x' }, { 'dest-queue': 'q' }].map(warns)).toEqual([true, false]);
   expect(differentDefinitions(withShovel({}), withShovel({ 'dest-unroutable': 'drop' }), undefined, '')).toEqual([]);
+});
+
+it('takes new sessions and bindings during a move, and leaves new policies and queues for the next round', () => {
+  const queue = (name: string) => ({ vhost: '/', name });
+  const binding = (destination: string) => ({
+    vhost: '/',
+    source: 'amq.topic',
+    destination,
+    destination_type: 'queue',
+  });
+  const [kept, all] = [
+    ['old', 'mqtt-subscription-aqos1'],
+    ['old', 'mqtt-subscription-aqos1', 'new'],
+  ];
+  const latest = { policies: [queue('limit')], queues: all.map(queue), bindings: all.map(binding) };
+  expect(withNewRoutes({ policies: [], queues: [queue('old')] }, latest)).toEqual({
+    policies: [],
+    queues: kept.map(queue),
+    bindings: kept.map(binding),
+  });
 });

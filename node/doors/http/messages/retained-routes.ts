@@ -1,10 +1,11 @@
 // Stores the retained MQTT messages that `warren migrate` copies from another broker. Subscribers are not notified, because the messages are not new.
 //
-// Invariant: an imported message never replaces or deletes one that a client has retained in this cluster, which is the newer of the two.
+// Invariant: an imported message never replaces or deletes one that a client has retained in this cluster, and never restores one that a client has deleted.
 
 import type { PublishRequest } from '../../../broker/api.ts';
 import { noCutoff, subscribersExchange } from '../../../broker/names.ts';
 import type { RetainedPage } from '../../../broker/subscriptions/api.ts';
+import { deletionKeyOf } from '../../../broker/subscriptions/retained-deletions.ts';
 import { ImportedRetained, Restored } from '../../../http-answers/index.ts';
 import { isAmqp10 } from '../../../message/amqp10/stored.ts';
 import { isForeign } from '../../../message/foreign.ts';
@@ -67,7 +68,7 @@ export const retainedRoutes = (context: Context): Route[] => [
     'mqtt-retained/:vhost/import',
     {
       about:
-        'stores a retained MQTT message of another broker, unless a client has retained one for its topic here. For [`warren migrate`](migrate.md)',
+        'stores a retained MQTT message of another broker, unless a client has retained or deleted one for its topic here. For [`warren migrate`](migrate.md)',
       body: retainedBody,
       answers: { 200: Restored },
     },
@@ -78,10 +79,12 @@ export const retainedRoutes = (context: Context): Route[] => [
         vhost,
         async (client) => {
           const subscriber = client.openSubscriber();
-          const { messages, position } = await client.ask<RetainedPage>((_, reply) =>
-            subscriber.readRetained(publish.publication.routingKey, '', noCutoff, reply),
-          );
+          const read = (key: string) =>
+            client.ask<RetainedPage>((_, reply) => subscriber.readRetained(key, '', noCutoff, reply));
+          const { routingKey } = publish.publication;
+          const { messages, position } = await read(routingKey);
           if (!messages.every(isImported) || messages.length + publish.bodyBytes === 0) return 0;
+          if ((await read(deletionKeyOf(routingKey))).messages.length > 0) return 0;
           await client.ask<void>((_, reply) => subscriber.replaceRetained(publish, position, reply));
           return 1;
         },

@@ -2,7 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { RequestClient } from '../../../../node/broker/client.ts';
-import { importedBindingOf } from '../../../../node/broker/mqtt-imports.ts';
+import { importedBindingOf, migrationParameter } from '../../../../node/broker/mqtt-imports.ts';
+import { deletionKeyOf } from '../../../../node/broker/subscriptions/retained-deletions.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 const session = { clientId: 'c', clean: false };
@@ -93,6 +94,17 @@ it.each([
   expect(await device.subscribe(['users/john.doe/#', 'users/john/doe/x'])).toEqual([1, 0x80]);
   await device.unsubscribe('users/john.doe/#');
   expect([device.isClosed, keysOf(world)]).toEqual([false, []]);
+});
+
+it("keeps a marker of a client's deleted retained message only during a migration", async () => {
+  const world = await imported();
+  const device = await world.connect();
+  await device.retain('before', '');
+  await world.change({ kind: 'setParameter', vhost: null, component: '', name: migrationParameter, value: true });
+  await device.retain('a.b/c', '');
+  await device.subscribe(['#', '$SYS/migrate/#']);
+  await world.run();
+  expect(device.messages.map(({ topic }) => topic)).toEqual([deletionKeyOf('a/b.c').replaceAll('.', '/')]);
 });
 
 it('lets no user with topic permissions widen a binding in that way', async () => {
