@@ -65,6 +65,8 @@ export interface MetadataView extends TenantsView {
   isBound(binding: BindingRecord): boolean;
   /** True if a client's queue is bound to this topic exchange with exactly this pattern, and any arguments. */
   hasPattern(vhost: string, exchange: string, pattern: string): boolean;
+  /** True if a binding of this topic exchange may have a pattern that begins with these literal words. */
+  hasPrefix(vhost: string, exchange: string, words: readonly string[]): boolean;
   nodes(): Iterable<NodeRecord>;
   /** True if this is the node's latest incarnation, and not fenced. */
   isOpen(node: number, incarnation: number): boolean;

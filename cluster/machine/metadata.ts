@@ -759,10 +759,12 @@ export class MetadataMachine implements Machine, MetadataView {
   isBound(binding: BindingRecord): boolean {
     return this.#topology.isBound({ ...binding, arguments: shareEmpty(binding.arguments) });
   }
+  hasPrefix(vhost: string, exchange: string, words: readonly string[]): boolean {
+    return this.#topology.vhost(vhost)?.exchanges.get(exchange)?.matcher?.hasPrefix?.(words) === true;
+  }
   hasPattern(vhost: string, exchange: string, pattern: string): boolean {
     return this.#topology.hasPattern(vhost, exchange, pattern);
   }
-
   nodes(): Iterable<NodeRecord> {
     return this.#nodes.values();
   }

@@ -35,6 +35,8 @@ export interface Matcher<T extends RoutingEntry> {
   remove(entry: T): void;
   /** Appends the entries to `into` that match the routing key or one of `moreKeys`. */
   match(routingKey: string, headers: HeaderLookup, into: T[], moreKeys?: readonly string[]): void;
+  /** Only for topic exchanges: true if a pattern begins with these literal words. */
+  hasPrefix?(words: readonly string[]): boolean;
 }
 
 export function createMatcher<T extends RoutingEntry>(type: RoutingType): Matcher<T> {
@@ -137,6 +139,10 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
   remove(entry: T): void {
     this.#delete(entry);
     if (entry.arguments[splitDotsArgument] === true) this.#splitting!.#delete(entry);
+  }
+
+  hasPrefix(words: readonly string[]): boolean {
+    return words.reduce<TopicPlace<T> | undefined>((node, word) => node?.words?.get(word), this.#root) !== undefined;
   }
 
   #insert(entry: T): void {

@@ -97,8 +97,8 @@ export interface BrokerSubscriber {
   expiryOf(queue: string): number;
   /** Replaces the queue's `x-expires`. Every node knows that when it replies. `lengthens`: of all such calls for a queue the longest time stays. */
   setExpiry(queue: string, milliseconds: number, lengthens: boolean, reply: Reply<void>): void;
-  /** Publishes an event in the broker's name, also while the session closes. */
-  publishEvent(event: BrokerEvent): void;
+  /** Publishes an event in the broker's name, also while the session closes. `describe` is not called if nobody subscribes. */
+  publishEvent(event: { readonly describe: () => BrokerEvent }): void;
   /** The name of this node, for events. */
   readonly nodeName: string;
   /** True if a queue has a binding with exactly this pattern. */

@@ -19,11 +19,13 @@ const wantedMilliseconds = 10_000;
 /** Further events are dropped. Each has less than 1 KiB. */
 const blockedMax = 50_000;
 const eventsPerTurn = 2_000;
+const eventWords = ['$SYS', 'brokers'];
+const anyEventKey = [...eventWords, 'any'].join('.');
 const properties = encodeProperties({ deliveryMode: 2, contentType: 'application/json' });
 const noHeaders = () => ({});
 
 interface Audience {
-  readonly waiting: BrokerEvent[];
+  readonly waiting: (() => BrokerEvent)[];
   isWanted: boolean;
 }
 
@@ -54,37 +56,43 @@ export class Events {
     });
   }
 
-  publish(vhost: string, event: BrokerEvent): void {
+  /** `describe` is called only if the event may have a subscriber, possibly later. */
+  publish(vhost: string, describe: () => BrokerEvent): void {
+    const { metadata } = this.#broker.cluster;
     // An earlier release would pass events to every matching pattern, and check no tag.
-    if (!isInForce('events', this.#broker.cluster.metadata.machineVersion)) return;
-    const { shards, broadcasts } = this.#routeOf(vhost, event.routingKey);
-    this.#send('publish', shards, event);
-    if (broadcasts === undefined) return;
+    if (!isInForce('events', metadata.machineVersion)) return;
+    if (metadata.hasPrefix(vhost, broadcastExchange, eventWords)) {
+      const event = describe();
+      // The second routing key bypasses the route cache, which one key per client would fill.
+      const route = metadata.route(vhost, broadcastExchange, event.routingKey, noHeaders, [event.routingKey]);
+      this.#send('publish', route?.shards ?? [], event);
+    }
+    const hubs = this.#hubsOf(vhost);
+    if (hubs.length === 0) return;
     const known = this.#audiences.get(vhost);
-    if (known?.isWanted) this.#send('broadcast', broadcasts, event);
-    else if (known !== undefined) known.waiting.push(event);
-    else void this.#findAudience(vhost, { waiting: [event], isWanted: false });
+    if (known?.isWanted) this.#send('broadcast', hubs, describe());
+    else if (known !== undefined) known.waiting.push(describe);
+    else void this.#findAudience(vhost, { waiting: [describe], isWanted: false });
   }
 
-  /** The second routing key bypasses the route cache, which one key per client would fill. */
-  #routeOf(vhost: string, key: string): Route {
-    return this.#broker.cluster.metadata.route(vhost, broadcastExchange, key, noHeaders, [key]) ?? { shards: [] };
+  #hubsOf(vhost: string): Route['shards'] {
+    return this.#broker.cluster.metadata.route(vhost, broadcastExchange, anyEventKey, noHeaders)?.broadcasts ?? [];
   }
 
   async #findAudience(vhost: string, audience: Audience): Promise<void> {
     const { cluster, clock, options } = this.#broker;
-    const hubsOf = (event: BrokerEvent) => this.#routeOf(vhost, event.routingKey).broadcasts ?? [];
     const { waiting } = audience;
     this.#audiences.set(vhost, audience);
     while (waiting.length > 0) {
       const count = waiting.length;
-      const nodes = processesOf(cluster.metadata, hubsOf(waiting[0]!));
+      const nodes = processesOf(cluster.metadata, this.#hubsOf(vhost));
       const { answers, missing } = await cluster.ask(question, vhost, {
         nodes,
         milliseconds: options.broadcastMilliseconds,
       });
       audience.isWanted = missing.length > 0 || answers.some(({ value }) => value === true);
-      if (audience.isWanted) for (const event of waiting.splice(0)) this.#send('broadcast', hubsOf(event), event);
+      if (audience.isWanted)
+        for (const describe of waiting.splice(0)) this.#send('broadcast', this.#hubsOf(vhost), describe());
       else waiting.splice(0, count);
       await new Promise<void>((done) => clock.after(audience.isWanted ? wantedMilliseconds : pauseMilliseconds, done));
     }

@@ -156,8 +156,8 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     );
   }
 
-  publishEvent(event: BrokerEvent): void {
-    this.#shared.events.publish(this.#session.vhost, event);
+  publishEvent({ describe }: { readonly describe: () => BrokerEvent }): void {
+    this.#shared.events.publish(this.#session.vhost, describe);
   }
 
   get nodeName(): string {

@@ -444,7 +444,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     );
     this.#setStage('running', null);
     this.#connectedAt = Math.floor(this.service.wall());
-    this.subscriber.publishEvent(connectedEvent(this.#presence));
+    const presence = this.#presence;
+    this.subscriber.publishEvent({ describe: () => connectedEvent(presence) });
     if (this.isLeaving) deliveries.close();
     else {
       this.#endWill(terms.expiryMilliseconds);
@@ -467,8 +468,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #publishDisconnect(error: BrokerError | null): void {
     const isTakeover = error !== null && this.subscriber.isTakeover(error);
     const reason = this.#hasDisconnected ? 'normal' : isTakeover ? 'takenover' : (error?.detail ?? 'tcp_closed');
-    const now = Math.floor(this.service.wall());
-    this.subscriber.publishEvent(disconnectedEvent(this.#presence, now, reason));
+    const [presence, now] = [this.#presence, Math.floor(this.service.wall())];
+    this.subscriber.publishEvent({ describe: () => disconnectedEvent(presence, now, reason) });
   }
 
   // ---- from the listener and the broker
