@@ -67,3 +67,14 @@ export async function compareSessions(
     },
   };
 }
+
+/**
+ * Returns those `ended` subscriptions that a device has unsubscribed: their queue is still in RabbitMQ. Deleting a queue there also ends its bindings,
+ * and must not change the session here. `queues`: RabbitMQ's own names, listed after the export.
+ */
+export function unsubscribedAmong(ended: readonly BindingRow[], queues: readonly QueueRow[]): BindingRow[] {
+  const present = new Set(queues.map(labelOf));
+  return ended.filter(({ vhost, destination, arguments: given }) =>
+    present.has(labelOf({ vhost, name: destination.replace(/1$/, `${optionsOf(given).qos}`) })),
+  );
+}

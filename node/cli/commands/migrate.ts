@@ -23,7 +23,7 @@ import {
   withRivalsPaused,
 } from '../../migration/definitions.ts';
 import { hasExpiry, isMqttSession, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
-import { compareSessions } from '../../migration/sessions.ts';
+import { compareSessions, unsubscribedAmong } from '../../migration/sessions.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient, usageError } from '../errors.ts';
@@ -316,7 +316,10 @@ class Migration {
         else printImported(taken, printer);
         await this.#target.watchQueues(queues);
       }
-      for (const binding of sessions.ended) await this.#target.unbind(binding);
+      if (sessions.ended.length > 0) {
+        const listed = await this.#there.read<readonly QueueRow[]>('/api/queues', { columns: 'name,vhost' });
+        for (const binding of unsubscribedAmong(sessions.ended, listed)) await this.#target.unbind(binding);
+      }
       await sessions.record();
       this.#imported = there;
       if (which !== 'routes') this.#importedAt = performance.now();
