@@ -141,7 +141,7 @@ describe('an answer has the fields of its schema, and no others', () => {
   const apart = /^\/(metrics|cluster$)|redrive$|:backup\/(pages|records|metadata)$|restore\/metadata$/;
   const reads = allRoutes.filter(({ method, path }) => method === 'GET' && !apart.test(path));
   test.each(reads.map((route) => [route.path, route] as const))('GET %s', async (path, route) => {
-    const body = await expectDescribed(route, pathOf(path));
+    const body = await expectDescribed(route, pathOf(path) + (path.includes('mqtt-retained') ? '?topic=a/b' : ''));
     if (Array.isArray(body)) expect(body.length === 0).toBe(isEmpty(path));
     if (route.description.query?.page !== undefined) await expectDescribed(route, `${pathOf(path)}?page=1`);
   });

@@ -11,7 +11,7 @@ export interface Broker {
   readonly rack: string | null;
 }
 
-/** The nodes that have the client's door, by number. This node is always among them. `withDown`: also those that have just failed. */
+/** The nodes that have the client's listener, by number. This node is always among them. `withDown`: also those that have just failed. */
 export function brokersFor(client: KafkaClient, withDown = false): Broker[] {
   const { topics, door, options, dialledHost } = client;
   const own = placeOf(options.addresses[door]!);
