@@ -50,7 +50,8 @@ export const answerMetadata: HandlerOf<typeof metadata> = async (client, request
   const brokers = brokersFor(client);
   return {
     throttleTimeMs: noPause,
-    brokers: brokersFor(client, true),
+    // Admin clients request no topics when they are about to contact every node, and would fail at one that is down.
+    brokers: found.length === 0 ? brokers : brokersFor(client, true),
     clusterId: topics.clusterId,
     controllerId: brokers[0]!.nodeId,
     topics: found.map((topic, at) =>
