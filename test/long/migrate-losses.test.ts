@@ -69,7 +69,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       ranked: { maxPriority: 5 },
     };
     for (const [queue, options] of Object.entries(kinds)) await fill(queue, options, numbers(50));
-    const errors = context.expect.stringMatching(/^'expiring' in 'kinds' expires here .* 600 seconds .*\nready: .*\n$/);
+    const errors = context.expect.stringMatching(/^'expiring' in 'kinds' expires here .* 600 seconds .*\n$/);
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of Object.keys(kinds))
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);

@@ -105,7 +105,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     })();
 
     const command = migrate('--leave-retained');
-    await until(() => command.out().includes('moved'), 60_000);
+    await until(() => command.out().includes('ready: '), 60_000);
     for (const device of devices.filter(({ at }) => at % 4 !== 3)) {
       moving = device.at;
       await sleep(300);

@@ -173,7 +173,8 @@ class Migration {
     await this.#target.requireRelease();
     await this.#import('missing');
     for (const line of (await this.#retained?.copy()) ?? []) this.#noteOnce(line);
-    this.#noteOnce('ready: clients can move to Warren now');
+    if (this.#call.isJson) this.#call.printer.json({ ready: true });
+    else this.#call.printer.line('ready: clients can move to Warren now');
     this.#activeAt = this.#unsureAt = performance.now();
     void this.#followRoutes();
     for (let failingSince: number | null = null; ;) {
