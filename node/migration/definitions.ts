@@ -254,7 +254,8 @@ export function withNewRoutes(known: Definitions, latest: Definitions): Definiti
 export const hasItems = (definitions: Definitions): boolean =>
   Object.keys(names).some((section) => itemsOf(definitions, section).length > 0);
 
-const itemsOf = (definitions: Definitions, section: string) => (definitions[section] ?? []) as readonly Item[];
+export const itemsOf = <Row = Item>(definitions: Definitions, section: string) =>
+  (definitions[section] ?? []) as readonly Row[];
 
 const nameOf = (section: string, item: Item): string =>
   JSON.stringify(

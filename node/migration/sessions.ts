@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { bindsSession } from '../broker/mqtt-imports.ts';
 import { optionsOf } from '../broker/mqtt-names.ts';
 import type { CopyRecord } from './copy-record.ts';
-import { type Definitions, missingDefinitions } from './definitions.ts';
+import { type Definitions, itemsOf, missingDefinitions } from './definitions.ts';
 import { labelOf, type QueueRow } from './queue-rules.ts';
 
 export interface BindingRow {
@@ -30,8 +30,7 @@ export interface SessionChanges {
 const sessionOf = ({ vhost, destination: name }: BindingRow): string => labelOf({ vhost, name });
 /** MQTT clients can read the record, so it has no client ids. */
 const recordNameOf = (label: string): string => hash('sha256', label, 'base64').slice(0, 12);
-const bindingsIn = (definitions: Definitions) => (definitions.bindings ?? []) as readonly BindingRow[];
-const queuesIn = (definitions: Definitions) => (definitions.queues ?? []) as readonly QueueRow[];
+const bindingsIn = (definitions: Definitions) => itemsOf<BindingRow>(definitions, 'bindings');
 
 /** `sessions`: the session queues to compare. `there` must have them in Warren's form. */
 export async function compareSessions(
@@ -41,7 +40,7 @@ export async function compareSessions(
   recordOf: (vhost: string) => Promise<CopyRecord>,
 ): Promise<SessionChanges> {
   const subscriptions = Map.groupBy(bindingsIn(there).filter(bindsSession), sessionOf);
-  const present = new Set(queuesIn(here).map(labelOf));
+  const present = new Set(itemsOf<QueueRow>(here, 'queues').map(labelOf));
   const contentOf = (label: string) =>
     (subscriptions.get(label) ?? []).map((one) => JSON.stringify([one.routing_key, one.arguments])).sort();
   const [unchanged, changed] = [new Set<string>(), new Map<string, CopyRecord>()];

@@ -15,7 +15,6 @@ import {
   type RoutingEntry,
   retainedQueue,
   type SessionCommand,
-  splitDotsArgument,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Outcome, PublishRequest, Reply } from '../api.ts';
@@ -23,7 +22,7 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { receiptExtras } from '../publish/extras.ts';
 import { isPassing } from '../topology/list-queues.ts';
-import { earlyEventsError, queueFor, unavailable } from '../topology/topology.ts';
+import { earlyEventsError, queueFor, sourceRefusal, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type {
   BrokerEvent,
@@ -284,10 +283,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     let error = rights.refusal('receive messages', 'queue', queue);
     for (const { source, routingKey: pattern, arguments: given } of metadata.bindingsTo(vhost, 'queue', queue)) {
       if (source !== broadcastExchange) continue;
-      error ??=
-        given[splitDotsArgument] === true
-          ? (readRefusal(this.#session, null) ?? rights.importedBindingRefusal(source, pattern))
-          : this.readRefusal(pattern);
+      error ??= sourceRefusal(this.#session, { source, routingKey: pattern, arguments: given });
       subscriptions.push({ pattern, arguments: given });
     }
     return error === null ? { ok: true, value: subscriptions } : { ok: false, error };
