@@ -69,7 +69,7 @@ export class MqttPlan {
       this.#ambiguous.length > 0 ? `, and as / in these bindings of amq.topic: ${named(this.#ambiguous)}` : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
-        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write those dots as [./] in topic permissions, as / in the routing keys of AMQP publishers${bindings}`,
+        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write those dots as [./] in topic permissions, as / in the routing keys that AMQP publishers use${bindings}`,
       );
     return warnings;
   }
