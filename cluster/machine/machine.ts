@@ -181,7 +181,7 @@ export interface QueueStatus {
   readonly isWithoutCredit?: boolean;
   /** The queue has consumers, and all have a selector. */
   readonly hasOnlySelecting?: boolean;
-  /** Redis commands have used the queue as a list, or wait for it. */
+  /** Redis commands have used the queue as a list, or have polled it. */
   readonly isList?: boolean;
   /** The named readers whose offsets a stream keeps. Absent: none. */
   readonly namedReaders?: number;

@@ -65,6 +65,7 @@ function prepare({ store, keys, queues }: Run, operation: ListOperation, key: nu
   const onlyCounts = kind === 'length' || kind === 'timeout' || isOfLock(operation);
   if (!onlyCounts && !isFit(queue)) return [ListNote.unfit, key];
   store.touch(queue);
+  if (store.bounds.recordsPolls && (kind === 'pop' || kind === 'move')) queue.isPolled = true;
   // A busy entry may not have reached this queue among those that are due.
   expireIfDue(store, queue);
   if (!store.expiry.isFresh(queue) || queue.leaving !== null) return again;

@@ -162,10 +162,11 @@ export class Arrivals {
   }
 
   /** The message's priority in this queue. */
-  #rankOf({ terms }: Queue, priority: number, group: number): number {
+  #rankOf(queue: Queue, priority: number, group: number): number {
+    const { terms } = queue;
     if (priority < 0) return terms.rankUsual;
     const { keepsRanks, heedsDeliveryTerms, hasWorkFeatures } = this.#host.bounds;
-    if (terms.hasGroups && hasWorkFeatures && (group > 0 || !terms.ranksUngrouped)) return terms.rankUsual;
+    if (terms.hasGroups && hasWorkFeatures && (group > 0 || !queue.ranksUngrouped)) return terms.rankUsual;
     const max = keepsRanks ? terms.rankMax : heedsDeliveryTerms ? terms.priorityMax : 0;
     return max === 0 ? terms.rankUsual : Math.min(priority, max);
   }

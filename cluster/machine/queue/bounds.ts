@@ -119,6 +119,10 @@ export interface StoreBounds {
   /** Delayed messages that are due follow later changes of their queue's TTL. Absent: their expiry is fixed when they leave the schedule. */
   /** A raised TTL also saves delayed messages that are due, and the messages of an SQS queue that were stored before version 36. */
   readonly followsTtlChanges?: boolean;
+  /** `QueueTerms.ranksUngrouped` applies to every queue with groups. */
+  readonly ranksUngrouped?: boolean;
+  /** Absent: `Queue.isPolled` stays false. */
+  readonly recordsPolls?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -199,6 +203,8 @@ export const openStoreBounds: StoreBounds = {
   hasTwoPhaseCommits: true,
   followsTtlChanges: true,
   defersRows: true,
+  ranksUngrouped: true,
+  recordsPolls: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

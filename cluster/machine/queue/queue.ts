@@ -220,6 +220,8 @@ export class Queue {
   frontEnd = 0;
   /** The last front that a push or a pop has decided; 0: none. */
   usualFrontEnd = 0;
+  /** True once a Redis client has tried to pop or move an element, even if the queue was empty. */
+  isPolled = false;
   /** True if `list` has got messages of other protocols since a push last found the queue empty. */
   isSharedList = false;
   /** True if a client has read the list with its oldest element on the left, and may not know which front was decided afterwards. */
@@ -333,6 +335,11 @@ export class Queue {
     return this.groups !== null && this.groups.size > 0;
   }
 
+  /** True if messages without a group keep their priorities beside groups. */
+  get ranksUngrouped(): boolean {
+    return this.terms.ranksUngrouped || this.#store.bounds.ranksUngrouped === true;
+  }
+
   /** True if ready messages may wait for another message to leave the queue, not only for a consumer. */
   get isBlocked(): boolean {
     return this.isGrouped || this.fillsReserve;
@@ -411,7 +418,7 @@ export class Queue {
   #earlier(groups: MessageGroups<Consumer>): Front {
     if (this.ungrouped === 0) return groups;
     const front = this.ungroupedFront;
-    if (front === this.ranks && this.terms.ranksUngrouped) return front.highest > this.terms.rankUsual ? front : groups;
+    if (front === this.ranks && this.ranksUngrouped) return front.highest > this.terms.rankUsual ? front : groups;
     // A delayed message has the place of those that arrived when it became due.
     const isFirst = front instanceof Delays ? front.entry <= groups.index : isEarlier(front, groups);
     return isFirst ? front : groups;

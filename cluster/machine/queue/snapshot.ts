@@ -51,6 +51,8 @@ const sharedListBit = 64;
 const readUndecidedBit = 32;
 /** In the same byte: `Queue.listExpiresAt` follows the usual front. */
 const timeoutBit = 16;
+/** In the same byte: `Queue.isPolled`. */
+const polledBit = 8;
 const ConsumerRole = { exclusive: 1, single: 2, selects: 4 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -238,6 +240,7 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   const isList =
     queue.list !== null ||
     queue.isSharedList ||
+    queue.isPolled ||
     queue.listPlaces !== null ||
     queue.idleAt > 0 ||
     queue.frontEnd + queue.usualFrontEnd > 0;
@@ -297,7 +300,7 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
 
 function captureList(
   sections: Sections,
-  { idleAt, listExpiresAt, frontEnd, usualFrontEnd, isSharedList, isReadUndecided, list, listPlaces }: Queue,
+  { idleAt, listExpiresAt, frontEnd, usualFrontEnd, isSharedList, isReadUndecided, isPolled, list, listPlaces }: Queue,
 ): void {
   sections.bytes.u64(idleAt);
   sections.bytes.u8(
@@ -305,6 +308,7 @@ function captureList(
       (listPlaces === null ? 0 : listPlacesBit) |
       (listExpiresAt > 0 ? timeoutBit : 0) |
       (isSharedList ? sharedListBit : 0) |
+      (isPolled ? polledBit : 0) |
       (isReadUndecided ? readUndecidedBit : 0),
   );
   sections.bytes.u8(usualFrontEnd);
@@ -405,7 +409,8 @@ function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Step
   const list = new Elements();
   queue.idleAt = reader.u64();
   const front = reader.u8();
-  queue.frontEnd = front & ~(listPlacesBit | sharedListBit | readUndecidedBit | timeoutBit);
+  queue.frontEnd = front & ~(listPlacesBit | sharedListBit | readUndecidedBit | timeoutBit | polledBit);
+  queue.isPolled = (front & polledBit) !== 0;
   queue.isReadUndecided = (front & readUndecidedBit) !== 0;
   queue.isSharedList = (front & sharedListBit) !== 0;
   queue.usualFrontEnd = reader.u8();

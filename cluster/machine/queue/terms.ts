@@ -45,9 +45,9 @@ export interface QueueTerms {
   readonly repeatWindow: number;
   /** How retries are delayed; null: returned messages are ready at once. Counts from machine version 7 on. */
   readonly retry: RetryTerms | null;
-  /** Messages of a group are handed out in order, to one consumer at a time. From machine version 7 on; priorities then have no effect. */
+  /** Messages of a group are handed out in order, to one consumer at a time. From machine version 7 on; their priorities have no effect. */
   readonly hasGroups: boolean;
-  /** Priorities still count for the messages without a group. Only for the type `jms`, which no queue has before machine version 32. */
+  /** Priorities still count for the messages without a group. Only for the type `jms`; since version 36, `StoreBounds` extends it to all types. */
   readonly ranksUngrouped: boolean;
   /** SQS has created the queue, so `messageTtl` is its retention period. */
   readonly isOfSqs: boolean;

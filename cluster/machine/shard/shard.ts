@@ -677,7 +677,7 @@ function statusOf(queue: Queue, store: QueueStore): QueueStatus {
   if (queue.repeats !== null && queue.repeats.length > repeatsMaxOf(store) - commandsPerBatchMax)
     status.isShortOfIds = true;
   if (sealed) status.isSealed = true;
-  if (queue.frontEnd + queue.usualFrontEnd > 0 || store.lists.isAwaited(queue)) status.isList = true;
+  if (queue.frontEnd + queue.usualFrontEnd > 0 || queue.isPolled) status.isList = true;
   if (queue.autoDelete && store.bounds.survivesOutages && Number.isFinite(store.disuse.deletionDue(queue)))
     status.awaitsDeletion = true;
   if (queue.hasFallback) status.hasFallback = true;

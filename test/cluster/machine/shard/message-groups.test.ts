@@ -167,11 +167,14 @@ describe('a blocked group', () => {
   });
 });
 
-it('messages of a quorum queue have no priority beside groups', () => {
-  const script = begun();
+it.each([
+  [35, ['1:0', '1:1', '1:2', '1:3']],
+  [36, ['1:2', '1:0', '1:1', '1:3']],
+])('in version %i, a quorum queue with groups orders two messages with a priority as %j', (version, expected) => {
+  const script = begun({}, version);
   const high = publish(0, 1).map((command) => ({ ...command, priority: 9 }) as Command);
   script.send(me, [...publish(1, 0), ...high]);
-  expect(given(script.send(me, [consume(1, 7)]))).toEqual(['1:0', '1:1', '1:2', '1:3']);
+  expect(given(script.send(me, [consume(1, 7)]))).toEqual(expected);
 });
 
 it.each([

@@ -401,7 +401,7 @@ export class Twin {
           const isGrouped = target.hasGroups && this.#bounds.hasWorkFeatures;
           const isServed = isGrouped ? this.#pick(target) === undefined : target.ready.length === 0;
           const behind = !isServed || target.leaving.length > 0;
-          const isRanked = !isGrouped || (target.isJms && command.group === undefined);
+          const isRanked = !isGrouped || ((target.isJms || this.#bounds.ranksUngrouped) && command.group === undefined);
           const max = !isRanked ? 0 : this.#bounds.keepsRanks ? target.rankMax : target.priorityMax;
           const priority = max === 0 ? target.rankUsual : Math.min(command.priority ?? target.rankUsual, max);
           if (this.#bounds.hidesReserves && priority > target.rankUsual) this.#recall(target);
@@ -849,8 +849,9 @@ export class Twin {
       if (own !== undefined) return own;
     }
     if (single === undefined || first === undefined) return single ?? first;
-    // Other queues with groups deliver in publish order, even if a message has a priority from before version 7.
-    if (isJms && single.priority !== first.priority) return single.priority > first.priority ? single : first;
+    // Before version 36, other queues with groups deliver in publish order, even if a message has a priority from before version 7.
+    if ((isJms || this.#bounds.ranksUngrouped) && single.priority !== first.priority)
+      return single.priority > first.priority ? single : first;
     const isDue = single.due > 0 && !single.isBack;
     return (isDue ? single.place <= first.index : inOrder(single, first) < 0) ? single : first;
   }

@@ -207,6 +207,57 @@ describe('a STOMP message', () => {
     expect(await redis.all('LPOP q', 'LPOP q')).toEqual(['b', null]);
   });
 
+  it.each(['RPOP q', 'RPOPLPUSH q busy', 'BRPOP q 0.01'])(
+    'with a group is rejected by an empty queue that a Redis worker polls with %s',
+    async (poll) => {
+      const { world, jms, stomp } = await scene();
+      await jms.fill('q');
+      const redis = await redisIn(world, 1);
+      expect(await redis.ask(poll)).toBe(null);
+      await stomp.do('SEND', { destination: 'q' }, 'a');
+      expect(await stomp.ask('SEND', { destination: 'q', JMSXGroupID: 'g' })).toContain('Redis list');
+      expect(await redis.all('RPOP q', 'RPOP q')).toEqual(['a', null]);
+    },
+  );
+
+  it.each([
+    [{ 'x-dead-letter-exchange': 'dead', 'x-message-ttl': 600_000 }, ['abcd', '']],
+    [{ 'x-queue-type': 'quorum', 'x-delivery-limit': 3 }, ['abcd', '']],
+    [{ 'x-single-active-consumer': true }, ['abcd', '']],
+    [{ 'x-message-groups': false }, ['ac', 'bd']],
+    [{ 'x-message-groups': false, 'x-max-priority': 9 }, ['ac', 'bd']],
+  ])('with a group, in a queue with %j, reaches the workers as %j', async (table, expected) => {
+    const { world, jms, stomp } = await scene();
+    await jms.fill('q', [], table);
+    const workers = [await world.connect(), await world.connect()];
+    for (const worker of workers) await worker.do('SUBSCRIBE', { id: 1, destination: '/amq/queue/q', ack: 'client' });
+    for (const body of 'abcd') await stomp.do('SEND', { destination: '/queue/q', JMSXGroupID: 'g' }, body);
+    expect([(await workers[0]!.heard()).join(''), (await workers[1]!.heard()).join('')]).toEqual(expected);
+    await jms.fill('q', [], table);
+  });
+
+  it('with a group leaves a quorum queue its priorities for other messages', async () => {
+    const { jms, stomp } = await scene();
+    await jms.fill('q', [], { 'x-queue-type': 'quorum' });
+    await stomp.do('SEND', { destination: 'q', priority: 1 }, 'low');
+    await stomp.do('SEND', { destination: 'q', JMSXGroupID: 'g', priority: 0 }, 'grouped');
+    await stomp.do('SEND', { destination: 'q', priority: 9 }, 'high');
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'q' });
+    expect(await stomp.heard()).toEqual(['high', 'grouped', 'low']);
+  });
+
+  it.each([
+    [{ 'x-max-priority': 9 }, 'x-queue-type: jms'],
+    [{ 'x-max-priority': 9, 'x-queue-type': 'jms' }, 'x-queue-type: jms'],
+    [{ 'x-sqs': '{}' }, 'FIFO queue'],
+  ])('with a group is rejected by a queue with %j', async (table, advice) => {
+    const { world, jms, stomp } = await scene();
+    await jms.fill('q', [], table);
+    expect(await stomp.ask('SEND', { destination: 'q', JMSXGroupID: 'g' })).toContain(advice);
+    expect(await (await jms.sender('queue://q')).publish({ body: 'a', group_id: 'g' })).toContain(advice);
+    expect(await world.ready('q')).toBe(0);
+  });
+
   it('shows its x- headers as properties, and may name the JMS fields as Artemis does', async () => {
     const { jms, stomp } = await scene();
     const fields = { JMSType: 'order', JMSCorrelationID: 'c', JMSReplyTo: '/topic/r', timestamp: 2e12 };
