@@ -30,6 +30,7 @@ import { unavailable } from '../topology/topology.ts';
 import { beingRestored, metadataUnavailable } from '../unavailable.ts';
 import type { RetainedPage } from './api.ts';
 import { deletionMarkerOf } from './retained-deletions.ts';
+import { deliverImported } from './retained-imports.ts';
 
 const question = 'last values';
 /** A page ends once its bodies have this size. */
@@ -70,15 +71,17 @@ export class Retained {
     });
   }
 
-  /** As `BrokerSubscriber.replaceRetained`. */
-  replace(request: PublishRequest, position: number, reply: Reply<void>): void {
+  /** As `BrokerSubscriber.importRetained`. */
+  import(request: PublishRequest, position: number, reply: Reply<void>): void {
     const { cluster, options } = this.#session.broker;
     if (!isInForce('conditionalLastValues', cluster.metadata.machineVersion)) {
       const text = notYetInForce('conditionalLastValues', 'importing retained messages', cluster.metadata);
       return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
     }
     const extras = { ...noExtras, lastValuesMax: options.retainedMax, group: position };
-    this.withQueue(reply, (queue) => this.#store(queue, request, extras, reply));
+    const stored: Reply<void> = (outcome) =>
+      outcome.ok ? deliverImported(this.#session, request, reply) : reply(outcome);
+    this.withQueue(reply, (queue) => this.#store(queue, request, extras, stored));
   }
 
   #store(queue: QueueRecord, request: PublishRequest, extras: Extras, reply: Reply<void>): void {

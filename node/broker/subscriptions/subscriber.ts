@@ -299,9 +299,9 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     else reply({ ok: false, error: refused });
   }
 
-  replaceRetained(request: PublishRequest, position: number, reply: Reply<void>): void {
+  importRetained(request: PublishRequest, position: number, reply: Reply<void>): void {
     const refused = this.publishRefusal(request.publication.routingKey);
-    if (refused === null) this.#retained.replace(request, position, reply);
+    if (refused === null) this.#retained.import(request, position, reply);
     else reply({ ok: false, error: refused });
   }
 

@@ -112,7 +112,8 @@ export class Deliveries {
 
   #flagsOf({ qos, retainAsPublished }: Grant): number {
     const { last } = this.#client.service;
-    return (Math.min(qos, last.qos) << 1) | (retainAsPublished && last.isRetained ? PublishFlag.retain : 0);
+    const isRetained = last.isRetained && (retainAsPublished || last.isImported);
+    return (Math.min(qos, last.qos) << 1) | (isRetained ? PublishFlag.retain : 0);
   }
 
   /** Returns the properties for the client, or null if it cannot take a message of this size. */

@@ -7,6 +7,7 @@ import { isAmqp10 } from '../../message/amqp10/stored.ts';
 import { sameBytes } from '../../message/bytes.ts';
 import { readProperties } from '../../message/fields.ts';
 import { asAmqp, isForeign } from '../../message/foreign.ts';
+import { importOrigin } from '../../message/imported.ts';
 import { type MqttProperties, mqttOfFields, readMqtt } from '../../message/mqtt-properties.ts';
 import { topicOf } from '../../message/mqtt-topics.ts';
 import { isTransient } from '../../message/properties.ts';
@@ -26,6 +27,8 @@ export class LastMessage {
   qos = 1;
   /** The publisher has set RETAIN. */
   isRetained = false;
+  /** `warren migrate` has copied this retained message, so it is not new for any subscriber. */
+  isImported = false;
   /** As in `MqttProperties`. */
   origin: Buffer | null = null;
   /** Milliseconds since 1970; Infinity: never, or unknown. */
@@ -61,6 +64,7 @@ export class LastMessage {
     this.qos = own?.qos ?? (isTransient(message) ? 0 : 1);
     this.isRetained = own?.isRetained ?? false;
     this.origin = own?.origin ?? null;
+    this.isImported = this.origin?.equals(importOrigin) === true;
     this.expiresAt = own !== null && own.publishedAt > 0 ? own.publishedAt + own.expirySeconds * 1000 : never;
     [this.#carried, this.#plain] = [own, null];
     return this;

@@ -1,4 +1,4 @@
-// Stores the retained MQTT messages that `warren migrate` copies from another broker. Subscribers are not notified, because the messages are not new.
+// Stores the retained MQTT messages that `warren migrate` copies from another broker.
 //
 // Invariant: an imported message never replaces or deletes one that a client has retained in this cluster, and never restores one that a client has deleted.
 
@@ -7,19 +7,15 @@ import { noCutoff, subscribersExchange } from '../../../broker/names.ts';
 import type { RetainedPage } from '../../../broker/subscriptions/api.ts';
 import { deletionKeyOf } from '../../../broker/subscriptions/retained-deletions.ts';
 import { ImportedRetained, Restored } from '../../../http-answers/index.ts';
-import { isAmqp10 } from '../../../message/amqp10/stored.ts';
-import { isForeign } from '../../../message/foreign.ts';
-import { encodePassedOn, expirySecondsMax, PassedOn, readMqtt, storeMqtt } from '../../../message/mqtt-properties.ts';
+import { importOrigin, isImported } from '../../../message/imported.ts';
+import { encodePassedOn, expirySecondsMax, PassedOn, storeMqtt } from '../../../message/mqtt-properties.ts';
 import { forbiddenCharacters, keyOf, wildcards } from '../../../message/mqtt-topics.ts';
 import { encodeShortString } from '../../../message/table.ts';
-import type { StoredMessage } from '../../../message/types.ts';
 import * as f from '../../http-kit/fields.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 
-/** Marks an imported message. No client id has a null character. */
-const importOrigin = Buffer.of(0);
 /** The upper bound of `mqtt.properties.bytes.max`. */
 const propertiesBytesMax = 100 * 1024;
 const userPropertiesMax = 1_000;
@@ -85,7 +81,7 @@ export const retainedRoutes = (context: Context): Route[] => [
           const { messages, position } = await read(routingKey);
           if (!messages.every(isImported) || messages.length + publish.bodyBytes === 0) return 0;
           if ((await read(deletionKeyOf(routingKey))).messages.length > 0) return 0;
-          await client.ask<void>((_, reply) => subscriber.replaceRetained(publish, position, reply));
+          await client.ask<void>((_, reply) => subscriber.importRetained(publish, position, reply));
           return 1;
         },
         true,
@@ -94,11 +90,6 @@ export const retainedRoutes = (context: Context): Route[] => [
     },
   ),
 ];
-
-function isImported(message: StoredMessage): boolean {
-  const properties = message.payload.subarray(message.propertiesStart, message.bodyStart);
-  return isForeign(message) && !isAmqp10(properties) && readMqtt(properties).origin?.equals(importOrigin) === true;
-}
 
 function requestOf(given: RetainedBody, now: number): PublishRequest {
   const { topic, qos, expiry_seconds: expirySeconds } = given;

@@ -4,7 +4,12 @@ import { expect, it } from 'vitest';
 import { RequestClient } from '../../../../node/broker/client.ts';
 import { importedBindingOf, migrationParameter } from '../../../../node/broker/mqtt-imports.ts';
 import { deletionKeyOf } from '../../../../node/broker/subscriptions/retained-deletions.ts';
+import { importOrigin } from '../../../../node/message/imported.ts';
+import { storeMqtt } from '../../../../node/message/mqtt-properties.ts';
+import { publicationOf } from '../../../../node/message/outgoing.ts';
+import { statusOf } from '../../../support/memory-cluster.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
+import { redisIn } from '../../../support/redis-world.ts';
 
 const session = { clientId: 'c', clean: false };
 const queue = 'mqtt-subscription-cqos1';
@@ -25,6 +30,14 @@ async function imported(...bindings: readonly (readonly [number, string, object?
     await world.change({ kind: 'bind', vhost: '/', source, destination, routingKey, arguments: own as never });
   }
   return world;
+}
+
+async function clientOf(world: MqttWorld, user: string): Promise<RequestClient> {
+  await world.change({ kind: 'setUser', name: user, password: null, tags: [] });
+  await world.change({ kind: 'setPermission', user, vhost: '/', configure: '.*', write: '.*', read: '.*' });
+  const principal = { user, uid: world.cluster.node(1).cluster.metadata.access.user(user)!.uid, tags: [] };
+  const info = { principal, vhost: '/', protocol: 'HTTP', remoteAddress: '', clientProperties: {} };
+  return new RequestClient(world.brokers[1]!, info);
 }
 
 const keysOf = (world: MqttWorld) =>
@@ -107,11 +120,40 @@ it("keeps a marker of a client's deleted retained message only during a migratio
   expect(device.messages.map(({ topic }) => topic)).toEqual([deletionKeyOf('a/b.c').replaceAll('.', '/')]);
 });
 
+it('a copied retained message reaches only the MQTT clients that subscribed here, and has the RETAIN flag', async () => {
+  const world = await imported([1, 'lamp.#']);
+  const moved = await world.connect(1, session);
+  await moved.subscribe('lamp/#');
+  const [clean, persistent] = [await world.connect(), await world.connect(1, { clientId: 'new', clean: false })];
+  for (const device of [clean, persistent]) await device.subscribe('lamp/#');
+  const redis = await redisIn(world, 1);
+  await redis.ask('SUBSCRIBE lamp.1');
+  const client = await clientOf(world, 'admin');
+  const declaration = { name: 'amqp', durable: true, autoDelete: false, exclusive: false, arguments: {} };
+  const destination = { kind: 'queue', name: 'amqp' } as const;
+  const binding = { source: 'amq.topic', destination, routingKey: '#', arguments: {} };
+  await Promise.all([client.ask((channel, reply) => channel.declareQueue(declaration, reply)), world.run()]);
+  await Promise.all([client.ask((channel, reply) => channel.bind(binding, reply)), world.run()]);
+  const node = world.cluster.node(1);
+  const queued = async () => (await statusOf(node, node.cluster.metadata.queue('/', 'amqp')!))!.ready;
+
+  const subscriber = client.openSubscriber();
+  const stored = { qos: 1, isRetained: true, expirySeconds: 0, publishedAt: 0, passedOn: Buffer.alloc(0) };
+  const request = {
+    publication: publicationOf('amq.topic', 'lamp.1', false),
+    properties: storeMqtt({ ...stored, origin: importOrigin }),
+    ...{ body: [Buffer.from('on')], bodyBytes: 2, traits: null },
+  };
+  await Promise.all([client.ask((_, reply) => subscriber.importRetained(request, 1, reply)), world.run()]);
+  for (const device of [clean, persistent]) expect(await device.heard()).toEqual(['lamp/1 on q1 retain']);
+  expect([await moved.heard(), redis.replies, await queued()]).toEqual([[], [], 0]);
+  clean.publish('lamp/1', 'off');
+  expect([await moved.heard(), redis.replies.length, await queued()]).toEqual([['lamp/1 off q1'], 1, 1]);
+});
+
 it('lets no user with topic permissions widen a binding in that way', async () => {
   const world = await imported();
-  const all = { configure: '.*', write: '.*', read: '.*' };
-  await world.change({ kind: 'setUser', name: 'a', password: null, tags: [] });
-  await world.change({ kind: 'setPermission', user: 'a', vhost: '/', ...all });
+  const client = await clientOf(world, 'a');
   await world.change({
     kind: 'setTopicPermission',
     user: 'a',
@@ -120,9 +162,6 @@ it('lets no user with topic permissions widen a binding in that way', async () =
     write: '',
     read: '^a\\.',
   });
-  const principal = { user: 'a', uid: world.cluster.node(1).cluster.metadata.access.user('a')!.uid, tags: [] };
-  const info = { principal, vhost: '/', protocol: 'HTTP', remoteAddress: '', clientProperties: {} };
-  const client = new RequestClient(world.brokers[1]!, info);
   const destination = { kind: 'queue', name: queue } as const;
   const binding = { source: 'amq.topic', destination, routingKey: 'a.#', arguments: { 'x-mqtt-split-dots': true } };
   const rejected = expect(client.ask((channel, reply) => channel.bind(binding, reply))).rejects.toThrow(
