@@ -158,7 +158,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     await retain(old, 'qos0', 'x', { qos: 0 });
     const { client: listener, got } = await connect(here());
     await retain(listener, 'newer/here', 'newer');
-    await listener.subscribeAsync('#', { qos: 1, rh: 2 });
+    await listener.subscribeAsync('#', { qos: 1 });
 
     const unlisted = await migrate('--once').ended;
     expect([unlisted.code, unlisted.out]).toEqual([1, expect.stringContaining(listCommand)]);
@@ -200,7 +200,11 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     });
     expect(found['küche/v1.2/temp']!.properties).toMatchObject(properties);
     expect(found['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeLessThan(1_000);
-    expect(got.map(({ topic }) => topic)).toEqual(['alarm']);
+    // The listener subscribed before the first copy, and has ended up with the same values.
+    const latest = new Map(got.map(({ topic, payload }) => [topic, payload]));
+    for (const [topic, { payload }] of Object.entries(found)) expect(latest.get(topic), topic).toEqual(payload);
+    for (const topic of ['alarm', 'is/deleted', 'dev/10/0/0/1']) expect(latest.get(topic), topic).toHaveLength(0);
+    expect(got.filter(({ retain }) => !retain).map(({ topic }) => topic)).toEqual(['alarm']);
 
     await retain(listener, 'changes', '');
     const { client: late } = await connect(there());
@@ -236,6 +240,18 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     for (const clientId of ['moved', 'stays', 'tidy']) expect(await filtersOf(clientId)).toEqual(['b/#', 'c/#']);
   }, 240_000);
 
+  test('follows a new subscription long before the next round of statistics', async () => {
+    const { client } = await connect(there(), { clientId: 'late', clean: false, protocolVersion: 4 });
+    await client.subscribeAsync('early', { qos: 1 });
+    const command = migrate('--leave-retained', '--statistics-age', '15');
+    await until(() => command.out().includes('ready: '), 60_000);
+    await client.subscribeAsync('late', { qos: 1 });
+    const session = () => askApi(cluster().nodes[0]!.http, 'GET', 'mqtt-sessions/%2F/late');
+    await expect.poll(async () => (await session()).value.subscriptions, { timeout: 5_000 }).toHaveLength(2);
+    await client.endAsync();
+    expect((await command.ended).code).toBe(0);
+  }, 240_000);
+
   test('is checked without a Warren cluster, and stays unchanged', async () => {
     const { http } = rabbit.nodes[0]!;
     await askApi(http, 'PUT', 'vhosts/closed');
@@ -254,7 +270,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     );
     const { moves, differences, blocked } = JSON.parse(stdout);
     expect([code, blocked]).toMatchObject([1, [{ what: expect.stringContaining("vhost 'closed' cannot be read") }]]);
-    expect(moves).toContain(`persistent MQTT sessions: ${deviceCount + 3}`);
+    expect(moves).toContain(`persistent MQTT sessions: ${deviceCount + 4}`);
     expect(JSON.stringify(differences)).toMatch(/Set mqtt.port.*--retained-topics/);
     expect(await askApi(http, 'GET', 'definitions')).toEqual(before);
   }, 120_000);

@@ -6,6 +6,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { CommandExit } from '../../base/exit-codes.ts';
 import type { Whoami } from '../../http-answers/index.ts';
 import { Absences } from '../../migration/absences.ts';
@@ -39,6 +40,8 @@ import { importDefinitions, printImported } from './definitions.ts';
 
 /** The pause after a round, as a share of the age of statistics. */
 const pauseShares = { idle: 1 / 8, moving: 1 / 50 };
+/** The shortest pause between two imports of new bindings. After a slow import, the pause is `factor` times its duration. */
+const routesPause = { milliseconds: 500, factor: 4 };
 const progressMilliseconds = 2_000;
 /** Signals within this time count as one, because a parent process may pass on the Ctrl-C that the terminal sent to both. */
 const sameSignalMilliseconds = 1_000;
@@ -196,10 +199,15 @@ class Migration {
 
   /** A round can last minutes, and a client that has moved must not wait that long for its last bindings. The next round reports any failure. */
   async #followRoutes(): Promise<void> {
-    const { ageMilliseconds, stopping, aborting } = this.#options;
-    const signal = AbortSignal.any([stopping, aborting]);
-    while (await sleep(ageMilliseconds / 2, true, { signal, ref: false }).catch(() => false))
-      if (performance.now() - this.#importedAt > ageMilliseconds / 2) await this.#import('routes').catch(() => {});
+    const signal = AbortSignal.any([this.#options.stopping, this.#options.aborting]);
+    for (let pause = routesPause.milliseconds; await sleep(pause, true, { signal, ref: false }).catch(() => false);) {
+      const startedAt = performance.now();
+      const backoff = await this.#import('routes').then(
+        () => routesPause.factor * (performance.now() - startedAt),
+        () => Number.POSITIVE_INFINITY,
+      );
+      pause = Math.max(routesPause.milliseconds, Math.min(backoff, this.#options.ageMilliseconds / 2));
+    }
   }
 
   /** Counts all queues and moves what waits. Returns true if the migration is complete; throws if it cannot be completed. */
@@ -296,8 +304,10 @@ class Migration {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
-      const [all, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
+      const all = await this.#readThere();
       const there = which === 'routes' ? withNewRoutes(this.#imported, all) : all;
+      if (which === 'routes' && isDeepStrictEqual(there, this.#imported)) return;
+      const here = await readWithVolatile(this.#here);
       const queues = (missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[];
       await this.#target.watchQueues(queues);
       for (const warning of warningsOf(there, here, vhost)) this.#noteOnce(warning);
