@@ -1,13 +1,14 @@
 // Turns ordered groups on for a queue that a JMS or STOMP client sends a grouped message to. ActiveMQ has groups on every queue, and in Warren another
 // client, such as a STOMP worker, may have created the queue first. Stateless.
 //
-// A queue that cannot have groups rejects the message. That includes a Redis list: the first of the two uses keeps the queue, and the other one gets an error.
+// A queue that cannot have groups rejects the message. A queue is either a Redis list or has groups, so the client that comes second gets an error.
 
 import { type Arguments, type QueueRecord, withoutHold } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { isSessionQueue } from '../mqtt-imports.ts';
+import { listArgument } from './list-queues.ts';
 import { notesArgument } from './redrive-policy.ts';
 import { unavailable } from './topology.ts';
 
@@ -15,15 +16,15 @@ import { unavailable } from './topology.ts';
 const sharesMessages = ({ name, arguments: declared }: QueueRecord): boolean =>
   declared['x-queue-type'] !== 'stream' && declared['x-single-active-consumer'] !== true && !isSessionQueue(name);
 
+const listConflict = 'is in use as a Redis list, which has no message groups: use another queue';
+
 /** Returns why a queue with these arguments cannot have groups, and the alternative; null if it can. */
 function conflictOf(table: Arguments): string | null {
   if (Number(table['x-max-priority']) > 0)
-    return "has 'x-max-priority', which excludes message groups: for both features, declare a queue with 'x-queue-type: jms' instead";
+    return "has 'x-max-priority', which excludes message groups: to get priorities and groups, use a queue with 'x-queue-type: jms' and without 'x-max-priority'";
   if (notesArgument in table) return 'is a standard SQS queue, which has no message groups: use a FIFO queue';
-  return null;
+  return table[listArgument] === true ? listConflict : null;
 }
-
-const listConflict = 'is in use as a Redis list, which has no message groups: use another queue';
 
 /** Returns the step that turns groups on or rejects the message, or null if the queue needs no change. */
 export function groupsPreparation(session: SessionContext, name: string): ((reply: Reply<void>) => void) | null {

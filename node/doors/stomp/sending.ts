@@ -102,13 +102,15 @@ export class Sending {
     const client = this.#client;
     for (let at = from; at < targets.length; at++) {
       const target = targets[at]!;
-      if (target.destination.kind !== 'queue') continue;
+      const { kind } = target.destination;
+      if (kind !== 'queue' && kind !== 'existing') continue;
       const { routingKey: name } = target.publication;
       const mustCompare =
+        kind === 'queue' &&
         !target.isCompared &&
         (hasTerms(headers) ? !this.#subscriptions.consumes(name) : client.subscriber.isPassing(name));
       target.isCompared = true;
-      const mustDeclare = mustCompare || !client.subscriber.hasQueue(name);
+      const mustDeclare = mustCompare || (kind === 'queue' && !client.subscriber.hasQueue(name));
       const mayNeedGroups = hasGroup(headers);
       if (!mustDeclare && !(mayNeedGroups && client.channel.groupsPreparation(name) !== null)) continue;
       const next = () => this.#declare(targets, at + 1, headers, then);

@@ -231,7 +231,7 @@ describe('a STOMP message', () => {
     await jms.fill('q', [], table);
     const workers = [await world.connect(), await world.connect()];
     for (const worker of workers) await worker.do('SUBSCRIBE', { id: 1, destination: '/amq/queue/q', ack: 'client' });
-    for (const body of 'abcd') await stomp.do('SEND', { destination: '/queue/q', JMSXGroupID: 'g' }, body);
+    for (const body of 'abcd') await stomp.do('SEND', { destination: '/amq/queue/q', JMSXGroupID: 'g' }, body);
     expect([(await workers[0]!.heard()).join(''), (await workers[1]!.heard()).join('')]).toEqual(expected);
     await jms.fill('q', [], table);
   });
@@ -250,6 +250,7 @@ describe('a STOMP message', () => {
     [{ 'x-max-priority': 9 }, 'x-queue-type: jms'],
     [{ 'x-max-priority': 9, 'x-queue-type': 'jms' }, 'x-queue-type: jms'],
     [{ 'x-sqs': '{}' }, 'FIFO queue'],
+    [{ 'x-redis-list': true }, 'Redis list'],
   ])('with a group is rejected by a queue with %j', async (table, advice) => {
     const { world, jms, stomp } = await scene();
     await jms.fill('q', [], table);
