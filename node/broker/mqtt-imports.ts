@@ -18,8 +18,10 @@ export interface ExportedBinding {
   readonly arguments?: unknown;
 }
 
-/** This global parameter exists from the first copy of retained messages until `warren migrate` is done. */
+/** While `warren migrate` is unfinished, this global parameter says until when deletions of retained messages leave markers, in milliseconds since 1970. */
 export const migrationParameter = 'migrate_retained';
+/** How long a marker stays, and how long after the last copy new ones are stored. */
+export const markerMilliseconds = 7 * 24 * 3_600_000;
 
 const optionsArgument = 'x-mqtt-subscription-opts';
 

@@ -38,6 +38,8 @@ export interface SubscriptionOptions {
   readonly subscriptionId: number;
   /** The subscription was imported from RabbitMQ, where each level separator of its filter also matched a dot. */
   readonly splitsDots?: true;
+  /** Retain Handling 2: the client wants no retained messages. */
+  readonly skipsRetained?: true;
 }
 
 /** Leaves out the default values: a binding without arguments has QoS 1. */
@@ -47,11 +49,13 @@ export const argumentsOf = ({
   retainAsPublished,
   subscriptionId,
   splitsDots,
+  skipsRetained,
 }: SubscriptionOptions): Arguments => ({
   ...(splitsDots && { [splitDots]: true }),
   ...(qos !== 1 && { 'x-mqtt-qos': qos }),
   ...(noLocal && { 'x-mqtt-no-local': true }),
   ...(retainAsPublished && { 'x-mqtt-retain-as-published': true }),
+  ...(skipsRetained && { 'x-mqtt-skip-retained': true }),
   ...(subscriptionId !== 0 && { 'x-mqtt-subscription-id': subscriptionId }),
 });
 
@@ -67,5 +71,6 @@ export function optionsOf(given: Arguments): SubscriptionOptions {
     retainAsPublished: given['x-mqtt-retain-as-published'] === true,
     subscriptionId: typeof id === 'number' && Number.isInteger(id) && id > 0 && id <= subscriptionIdMax ? id : 0,
     ...(given[splitDots] === true && { splitsDots: true }),
+    ...(given['x-mqtt-skip-retained'] === true && { skipsRetained: true }),
   };
 }

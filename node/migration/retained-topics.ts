@@ -4,7 +4,7 @@ import { bindsSession, type ExportedBinding, sparkplugKeyOf, withSplitDots } fro
 import { subscribersExchange } from '../broker/names.ts';
 import { filterOf, keyOf, wildcards } from '../message/mqtt-topics.ts';
 
-export { migrationParameter } from '../broker/mqtt-imports.ts';
+export { markerMilliseconds, migrationParameter } from '../broker/mqtt-imports.ts';
 
 export interface RetainedTopic {
   readonly vhost: string;

@@ -68,8 +68,8 @@ export async function compareSessions(
 }
 
 /**
- * Returns those `ended` subscriptions that a device has unsubscribed: their queue is still in RabbitMQ. Deleting a queue there also ends its bindings,
- * and must not change the session here. `queues`: RabbitMQ's own names, listed after the export.
+ * Returns the `ended` subscriptions whose queue is still in RabbitMQ, which means that the device has unsubscribed. The others ended with their queue,
+ * which must not change the session here. `queues`: RabbitMQ's own names, listed after the export.
  */
 export function unsubscribedAmong(ended: readonly BindingRow[], queues: readonly QueueRow[]): BindingRow[] {
   const present = new Set(queues.map(labelOf));

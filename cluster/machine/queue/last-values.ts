@@ -39,6 +39,9 @@ export interface LastValuePage {
   readonly appliedIndex?: number;
 }
 
+/** How the keys of the broker's own markers begin. No MQTT topic or filter can have a null character. */
+export const markerPrefix = '$\0.';
+
 /** Keys that one page looks at, whether they match or not. */
 const keysPerPageMax = 1_024;
 
@@ -46,6 +49,7 @@ export class LastValues {
   readonly #rows = new Map<string, LastValue>();
   readonly #keys = new SortedKeys();
   readonly #deadlines = new Deadlines();
+  #markers = 0;
 
   /** Infinity: no value expires. */
   get due(): number {
@@ -61,6 +65,11 @@ export class LastValues {
     return this.#rows.size;
   }
 
+  /** Returns the number of values that share a limit with this key. Markers and clients' messages have a limit each. */
+  countLike(key: string): number {
+    return key.startsWith(markerPrefix) ? this.#markers : this.size - this.#markers;
+  }
+
   has(key: string): boolean {
     return this.#rows.has(key);
   }
@@ -73,6 +82,7 @@ export class LastValues {
   set(row: LastValue): LastValue | undefined {
     const old = this.#take(row.key);
     if (old === undefined) this.#keys.add(row.key);
+    if (row.key.startsWith(markerPrefix)) this.#markers++;
     this.#rows.set(row.key, row);
     if (row.until > 0) this.#deadlines.add(row.until, row.key);
     return old;
@@ -86,7 +96,10 @@ export class LastValues {
 
   #take(key: string): LastValue | undefined {
     const old = this.#rows.get(key);
-    if (this.#rows.delete(key) && old!.until > 0) this.#deadlines.delete(old!.until, key);
+    if (old === undefined) return undefined;
+    this.#rows.delete(key);
+    if (old.until > 0) this.#deadlines.delete(old.until, key);
+    if (key.startsWith(markerPrefix)) this.#markers--;
     return old;
   }
 

@@ -8,7 +8,7 @@ import type { Queue } from './queue.ts';
 import { type Will, Wills } from './wills.ts';
 
 export const exceedsLastValues = ({ lastValues }: Queue, key: string, bytes: number, valuesMax: number): boolean =>
-  bytes > 0 && (lastValues?.size ?? 0) >= valuesMax && lastValues?.has(key) !== true;
+  bytes > 0 && (lastValues?.countLike(key) ?? 0) >= valuesMax && lastValues?.has(key) !== true;
 
 /** An empty body deletes the last value. False if the queue has `valuesMax` others. `deletion`: how a deleted value counts. */
 export function setLastValue(

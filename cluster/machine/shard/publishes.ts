@@ -40,7 +40,7 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
     // The restore would replace the value with an older one.
     if (queue?.terms.isHeld) return ResultCode.restoring;
     const present = extras.group > 0 ? queue?.lastValues?.get(routingKeyOf(viewPublish(payload, at))) : undefined;
-    if (present !== undefined && present.index > extras.group) return ResultCode.ok;
+    if (present !== undefined && present.index > extras.group) return ResultCode.inUse;
     return retain(command, at, bytes, extras.lastValuesMax!);
   }
   if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);

@@ -150,10 +150,10 @@ export interface BrokerSubscriber {
    */
   retain(request: PublishRequest, isWill: boolean, reply: Reply<void>): void;
   /**
-   * As `retain`, but keeps a message that was stored after `position` of a `RetainedPage`. MQTT clients that have already subscribed get the message too,
-   * unless their session was imported: its messages are moved with its queue.
+   * As `retain`, and also sends the message to existing MQTT subscribers (`retained-imports.ts`). Replies false, and does nothing, if the key's message
+   * was stored after `position` of a `RetainedPage`.
    */
-  importRetained(request: PublishRequest, position: number, reply: Reply<void>): void;
+  importRetained(request: PublishRequest, position: number, reply: Reply<boolean>): void;
   /** Makes the next `readRetained` see every message whose `retain` has been answered by now, on any node. */
   refreshRetained(): void;
   /** Reads a page of the retained messages that match; `from` is '' for the first one. `cutoff`: an earlier `position`, or `noCutoff`. One call at a time. */

@@ -440,11 +440,11 @@ export class Hub implements ChannelContext {
     this.#work += matched.length * (1 + ((message.bodyEnd - message.keyStart) >>> 10));
     // A slow subscriber must not keep the messages of other topics in memory.
     const own = matched.length > 0 ? detach(message) : message;
-    // Only MQTT has retained messages, and the subscribers of other protocols would take a copy for a new message.
-    const isForMqtt = this.#strict.size > 0 && isImported(message);
+    // Only MQTT has retained messages, and the subscribers of other protocols would mistake a copy for a new message.
+    const isOnlyForMqtt = this.#strict.size > 0 && isImported(message);
     for (let i = 0; i < matched.length; i++) {
       const one = matched[i]!;
-      if (isForMqtt && this.#strict.has(one[0])) continue;
+      if (isOnlyForMqtt && this.#strict.has(one[0])) continue;
       if (one[0].events.broadcast(own, one[1])) tally.delivered++;
       else tallies.broadcastsDropped++;
     }

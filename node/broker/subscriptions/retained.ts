@@ -29,7 +29,7 @@ import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
 import { beingRestored, metadataUnavailable } from '../unavailable.ts';
 import type { RetainedPage } from './api.ts';
-import { deletionMarkerOf } from './retained-deletions.ts';
+import { deletionKeyOf, markerOf, needsMarker, overflowKey } from './retained-deletions.ts';
 import { deliverImported } from './retained-imports.ts';
 
 const question = 'last values';
@@ -37,6 +37,7 @@ const question = 'last values';
 const pageBytes = 64 * 1024;
 /** A message that is this many times smaller than its entry is copied, so that a page keeps little else in memory. */
 const copiedRatio = 4;
+const superseded = new BrokerError('precondition-failed', 'a client has retained a newer message');
 
 /** Lets other nodes search the last values of this node's replicas. */
 export function answerLastValues(cluster: Cluster): void {
@@ -64,23 +65,32 @@ export class Retained {
   store(request: PublishRequest, isWill: boolean, reply: Reply<void>): void {
     const lastValuesMax = isWill ? Number.MAX_SAFE_INTEGER : this.#session.broker.options.retainedMax;
     this.withQueue(reply, (queue) => {
-      const marker = deletionMarkerOf(this.#session.broker.cluster.metadata, request);
       // Both take the same pipe, so the deletion's result also covers its marker.
-      if (marker !== null) this.#store(queue, marker, { ...noExtras, lastValuesMax }, () => {});
+      if (needsMarker(this.#session.broker, request)) this.#markDeleted(queue, request);
       this.#store(queue, request, { ...noExtras, lastValuesMax }, reply);
     });
   }
 
+  #markDeleted(queue: QueueRecord, deletion: PublishRequest): void {
+    const mark = (key: string, lastValuesMax: number, reply: Reply<void>) =>
+      this.#store(queue, markerOf(key, deletion), { ...noExtras, lastValuesMax }, reply);
+    mark(deletionKeyOf(deletion.publication.routingKey), this.#session.broker.options.retainedMax, (outcome) => {
+      if (!outcome.ok && outcome.error.code === 'limit-reached') mark(overflowKey, Number.MAX_SAFE_INTEGER, () => {});
+    });
+  }
+
   /** As `BrokerSubscriber.importRetained`. */
-  import(request: PublishRequest, position: number, reply: Reply<void>): void {
+  import(request: PublishRequest, position: number, reply: Reply<boolean>): void {
     const { cluster, options } = this.#session.broker;
     if (!isInForce('conditionalLastValues', cluster.metadata.machineVersion)) {
       const text = notYetInForce('conditionalLastValues', 'importing retained messages', cluster.metadata);
       return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
     }
     const extras = { ...noExtras, lastValuesMax: options.retainedMax, group: position };
-    const stored: Reply<void> = (outcome) =>
-      outcome.ok ? deliverImported(this.#session, request, reply) : reply(outcome);
+    const stored: Reply<void> = (outcome) => {
+      if (outcome.ok) deliverImported(this.#session, request, reply);
+      else reply(outcome.error === superseded ? { ok: true, value: false } : outcome);
+    };
     this.withQueue(reply, (queue) => this.#store(queue, request, extras, stored));
   }
 
@@ -95,6 +105,7 @@ export class Retained {
     const target: ConfirmTarget = {
       refused: (_tag, code) => {
         if (code === ResultCode.rejected) error = tooManyRetained(queue.vhost, extras.lastValuesMax!);
+        if (code === ResultCode.inUse) error = superseded;
         if (code === ResultCode.restoring) error = beingRestored(queue);
       },
       unroutable: () => {

@@ -299,7 +299,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     else reply({ ok: false, error: refused });
   }
 
-  importRetained(request: PublishRequest, position: number, reply: Reply<void>): void {
+  importRetained(request: PublishRequest, position: number, reply: Reply<boolean>): void {
     const refused = this.publishRefusal(request.publication.routingKey);
     if (refused === null) this.#retained.import(request, position, reply);
     else reply({ ok: false, error: refused });

@@ -17,7 +17,7 @@ import {
   type QueueRow,
   queueColumns,
 } from '../../migration/queue-rules.ts';
-import { migrationParameter } from '../../migration/retained-topics.ts';
+import { markerMilliseconds, migrationParameter } from '../../migration/retained-topics.ts';
 import type { BindingRow } from '../../migration/sessions.ts';
 import { type Answer, type Api, pathOf, type Question } from '../api.ts';
 import { CommandError, isTransient, transientStatus } from '../errors.ts';
@@ -213,7 +213,9 @@ export class MigrateTarget {
 
   /** While this is on, the cluster remembers which retained messages its clients delete. */
   async trackRetainedDeletions(isOn: boolean): Promise<void> {
-    const question: Question = isOn ? { method: 'PUT', body: { value: true } } : { method: 'DELETE' };
+    const question: Question = isOn
+      ? { method: 'PUT', body: { value: Date.now() + markerMilliseconds } }
+      : { method: 'DELETE' };
     await this.#ask(
       { vhost: '/', name: migrationParameter },
       pathOf('global-parameters', migrationParameter),

@@ -147,7 +147,9 @@ export class Deliveries {
   broadcast(message: StoredMessage, patterns: readonly string[]): boolean {
     const { service } = this.#client;
     const last = service.last.read(message);
-    const grant = this.#subscriptions.grantOf(patterns, last.key, this.#isOwn);
+    const grant = last.isImported
+      ? this.#subscriptions.grantOfImported(last.key)
+      : this.#subscriptions.grantOf(patterns, last.key, this.#isOwn);
     if (grant === null || this.#isClosed) return true;
     const flags = this.#flagsOf(grant);
     const properties = this.#propertiesOf(message, flags, grant);
@@ -183,7 +185,9 @@ export class Deliveries {
       return;
     }
     const last = service.last.read(message);
-    let grant = this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
+    let grant = last.isImported
+      ? this.#subscriptions.grantOfImported(last.key)
+      : this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
     // A lease that was pinned while it waited here has no mark.
     const isLate = redelivered && this.#subscriptions.hadQos2(last.key);
     if (isLate || mark === LeaseMark.pinned) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };

@@ -149,7 +149,13 @@ export function readFilters(type: number, bytes: Buffer, dialect: Dialect): Filt
     const [qos, retainHandling] = [bits & 3, bits >> 4];
     if (qos > 2 || retainHandling > 2 || (dialect.level < 5 && bits > 2))
       throw malformed(`the subscription options 0x${bits.toString(16)} are not valid`);
-    const options = { qos, noLocal: (bits & 4) !== 0, retainAsPublished: (bits & 8) !== 0, subscriptionId };
+    const options: SubscriptionOptions = {
+      qos,
+      noLocal: (bits & 4) !== 0,
+      retainAsPublished: (bits & 8) !== 0,
+      subscriptionId,
+      ...(retainHandling === RetainHandling.never && { skipsRetained: true }),
+    };
     filters.push({ filter, options, retainHandling });
   } while (!fields.isDone);
   return { packetId, filters };

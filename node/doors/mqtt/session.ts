@@ -38,6 +38,7 @@ const isSame = (one: SubscriptionOptions, other: SubscriptionOptions): boolean =
   one.qos === other.qos &&
   one.noLocal === other.noLocal &&
   one.retainAsPublished === other.retainAsPublished &&
+  one.skipsRetained === other.skipsRetained &&
   one.subscriptionId === other.subscriptionId;
 
 /** The options that a client has chosen here replace imported ones, and a higher QoS replaces a lower one. */

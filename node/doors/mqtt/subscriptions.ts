@@ -127,14 +127,27 @@ export class Subscriptions {
     const isSpecial = key.startsWith('$');
     const usual = isSpecial || redelivered || this.size === 0 ? -1 : this.#plain.indexOf(this.size);
     if (usual >= 0) return plainGrants[usual]!;
-    this.#matcher ??= this.#matcherOf(() => true);
-    const found: Subscription[] = [];
-    this.#matcher.match(key, () => noArguments, found);
+    const found = this.#matching(key);
     if (found.length === 0 && !isSpecial && !isOwn) return plainGrants[redelivered ? 2 : 1]!;
     return this.grantOf(
       found.map(({ routingKey }) => routingKey),
       key,
       isOwn,
     );
+  }
+
+  /** For a retained message that `warren migrate` has copied. If an imported subscription matches, the original is moved with the session's queue. */
+  grantOfImported(key: string): Grant | null {
+    const found = this.#matching(key);
+    if (found.some(({ splitsDots }) => splitsDots)) return null;
+    const patterns = found.filter(({ skipsRetained }) => !skipsRetained).map(({ routingKey }) => routingKey);
+    return this.grantOf(patterns, key, false);
+  }
+
+  #matching(key: string): Subscription[] {
+    this.#matcher ??= this.#matcherOf(() => true);
+    const found: Subscription[] = [];
+    this.#matcher.match(key, () => noArguments, found);
+    return found;
   }
 }

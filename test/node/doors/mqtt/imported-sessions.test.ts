@@ -3,7 +3,9 @@
 import { expect, it } from 'vitest';
 import { RequestClient } from '../../../../node/broker/client.ts';
 import { importedBindingOf, migrationParameter } from '../../../../node/broker/mqtt-imports.ts';
-import { deletionKeyOf } from '../../../../node/broker/subscriptions/retained-deletions.ts';
+import { noCutoff } from '../../../../node/broker/names.ts';
+import type { RetainedPage } from '../../../../node/broker/subscriptions/api.ts';
+import { deletionKeyOf, overflowKey } from '../../../../node/broker/subscriptions/retained-deletions.ts';
 import { importOrigin } from '../../../../node/message/imported.ts';
 import { storeMqtt } from '../../../../node/message/mqtt-properties.ts';
 import { publicationOf } from '../../../../node/message/outgoing.ts';
@@ -109,46 +111,115 @@ it.each([
   expect([device.isClosed, keysOf(world)]).toEqual([false, []]);
 });
 
-it("keeps a marker of a client's deleted retained message only during a migration", async () => {
+/** Returns the calls with which the route for `warren migrate` reads and imports retained messages. */
+async function importerOf(world: MqttWorld) {
+  const client = await clientOf(world, 'admin');
+  const subscriber = client.openSubscriber();
+  const run = async <T>(call: Parameters<typeof client.ask<T>>[0]) =>
+    (await Promise.all([client.ask(call), world.run()]))[0];
+  const stored = { qos: 1, isRetained: true, expirySeconds: 0, publishedAt: 0, passedOn: Buffer.alloc(0) };
+  const requestOf = (key: string) => ({
+    publication: publicationOf('amq.topic', key, false),
+    properties: storeMqtt({ ...stored, origin: importOrigin }),
+    ...{ body: [Buffer.from('on')], bodyBytes: 2, traits: null },
+  });
+  return {
+    run,
+    copy: (key: string) => run<boolean>((_, reply) => subscriber.importRetained(requestOf(key), 1, reply)),
+    async has(key: string) {
+      subscriber.refreshRetained();
+      return (
+        (await run<RetainedPage>((_, reply) => subscriber.readRetained(key, '', noCutoff, reply))).messages.length > 0
+      );
+    },
+  };
+}
+
+const trackDeletions = (world: MqttWorld, milliseconds: number) =>
+  world.change({
+    kind: 'setParameter',
+    vhost: null,
+    component: '',
+    name: migrationParameter,
+    value: world.cluster.clock.wall() + milliseconds,
+  });
+
+it("keeps a hidden marker of a client's deleted retained message only during a migration", async () => {
   const world = await imported();
-  const device = await world.connect();
+  const [device, { has }] = [await world.connect(), await importerOf(world)];
   await device.retain('before', '');
-  await world.change({ kind: 'setParameter', vhost: null, component: '', name: migrationParameter, value: true });
+  await trackDeletions(world, 2_000);
   await device.retain('a.b/c', '');
-  await device.subscribe(['#', '$SYS/migrate/#']);
-  await world.run();
-  expect(device.messages.map(({ topic }) => topic)).toEqual([deletionKeyOf('a/b.c').replaceAll('.', '/')]);
+  await world.run(2_000);
+  await device.retain('after', '');
+  const marked = [];
+  for (const key of ['before', 'a/b.c', 'after']) marked.push(await has(deletionKeyOf(key)));
+  expect(marked).toEqual([false, true, false]);
+  await device.subscribe(['#', '+/+', '$SYS/#']);
+  expect(await device.heard()).toEqual([]);
 });
 
-it('a copied retained message reaches only the MQTT clients that subscribed here, and has the RETAIN flag', async () => {
+it("markers have their own limit, and leave the clients' limit to them", async () => {
+  const world = await MqttWorld.start({ nodes: 1, broker: { retainedMax: 2 } });
+  const [device, { has }] = [await world.connect5(), await importerOf(world)];
+  await trackDeletions(world, 600_000);
+  for (const topic of 'aab') await device.retain(topic, '');
+  expect(await has(overflowKey)).toBe(false);
+  await device.retain('c', '');
+  for (const topic of 'xyz') await device.retain(topic, 'kept');
+  expect([await has(overflowKey), await has('x'), await has('y'), await has('z')]).toEqual([true, true, true, false]);
+});
+
+it('a copied retained message reaches only the MQTT subscriptions that were made here, with the RETAIN flag', async () => {
   const world = await imported([1, 'lamp.#']);
   const moved = await world.connect(1, session);
-  await moved.subscribe('lamp/#');
+  await moved.subscribe(['lamp/#', 'fan/#']);
   const [clean, persistent] = [await world.connect(), await world.connect(1, { clientId: 'new', clean: false })];
   for (const device of [clean, persistent]) await device.subscribe('lamp/#');
   const redis = await redisIn(world, 1);
   await redis.ask('SUBSCRIBE lamp.1');
-  const client = await clientOf(world, 'admin');
+  const { run, copy } = await importerOf(world);
   const declaration = { name: 'amqp', durable: true, autoDelete: false, exclusive: false, arguments: {} };
   const destination = { kind: 'queue', name: 'amqp' } as const;
-  const binding = { source: 'amq.topic', destination, routingKey: '#', arguments: {} };
-  await Promise.all([client.ask((channel, reply) => channel.declareQueue(declaration, reply)), world.run()]);
-  await Promise.all([client.ask((channel, reply) => channel.bind(binding, reply)), world.run()]);
+  await run((channel, reply) => channel.declareQueue(declaration, reply));
+  await run((channel, reply) =>
+    channel.bind({ source: 'amq.topic', destination, routingKey: '#', arguments: {} }, reply),
+  );
   const node = world.cluster.node(1);
   const queued = async () => (await statusOf(node, node.cluster.metadata.queue('/', 'amqp')!))!.ready;
 
-  const subscriber = client.openSubscriber();
-  const stored = { qos: 1, isRetained: true, expirySeconds: 0, publishedAt: 0, passedOn: Buffer.alloc(0) };
-  const request = {
-    publication: publicationOf('amq.topic', 'lamp.1', false),
-    properties: storeMqtt({ ...stored, origin: importOrigin }),
-    ...{ body: [Buffer.from('on')], bodyBytes: 2, traits: null },
-  };
-  await Promise.all([client.ask((_, reply) => subscriber.importRetained(request, 1, reply)), world.run()]);
+  expect([await copy('lamp.1'), await copy('fan.1')]).toEqual([true, true]);
   for (const device of [clean, persistent]) expect(await device.heard()).toEqual(['lamp/1 on q1 retain']);
-  expect([await moved.heard(), redis.replies, await queued()]).toEqual([[], [], 0]);
+  expect([await moved.heard(), redis.replies, await queued()]).toEqual([['fan/1 on q1 retain'], [], 0]);
   clean.publish('lamp/1', 'off');
   expect([await moved.heard(), redis.replies.length, await queued()]).toEqual([['lamp/1 off q1'], 1, 1]);
+});
+
+it('a copy that a newer retained message has superseded reaches nobody', async () => {
+  const world = await imported();
+  const [device, { copy }] = [await world.connect(), await importerOf(world)];
+  await device.subscribe('lamp');
+  await device.retain('lamp', 'off');
+  expect([await copy('lamp'), await device.heard()]).toEqual([false, ['lamp off q1']]);
+});
+
+it.each([0, 60])('a subscription with Retain Handling 2 and a session expiry of %i gets no copies', async (expiry) => {
+  const world = await imported();
+  const options = { clientId: 'new', clean: false, properties: { sessionExpiryInterval: expiry } };
+  const subscriptions = [
+    { topic: 'command', qos: 1, rh: 2 },
+    { topic: 'state', qos: 1 },
+  ] as const;
+  let device = (await world.connect5(1, options)).send({
+    cmd: 'subscribe',
+    messageId: 1,
+    subscriptions: [...subscriptions],
+  });
+  await world.run();
+  if (expiry > 0) device = await world.connect5(1, options);
+  const { copy } = await importerOf(world);
+  for (const key of ['command', 'state']) await copy(key);
+  expect(await device.heard()).toEqual(['state on q1 retain']);
 });
 
 it('lets no user with topic permissions widen a binding in that way', async () => {
