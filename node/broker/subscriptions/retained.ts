@@ -87,12 +87,8 @@ export class Retained {
       return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
     }
     const extras = { ...noExtras, lastValuesMax: options.retainedMax, group: position };
-    const readCurrent = (read: Reply<RetainedPage>) => {
-      this.refresh();
-      this.read(request.publication.routingKey, '', noCutoff, read);
-    };
     const stored: Reply<void> = (outcome) => {
-      if (outcome.ok) deliverImported(this.#session, request, readCurrent, reply);
+      if (outcome.ok) deliverImported(this.#session, request, reply);
       else reply(outcome.error === superseded ? { ok: true, value: false } : outcome);
     };
     this.withQueue(reply, (queue) => this.#store(queue, request, extras, stored));

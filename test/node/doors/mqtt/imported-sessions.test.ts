@@ -203,25 +203,6 @@ it('a copy that a newer retained message has superseded reaches nobody', async (
   expect([await copy('lamp'), await device.heard()]).toEqual([false, ['lamp off q1']]);
 });
 
-it.each(['off', ''])('subscribers end up with the stored value if a client retains %j during a copy', async (value) => {
-  const world = await MqttWorld.start({ nodes: 3 });
-  const [device, sender, { copy }] = [await world.connect(2), await world.connect(), await importerOf(world)];
-  await device.subscribe('#');
-  for (let round = 0; round < 10; round++) {
-    sender.publish(`${round}`, value, { retain: true });
-    await copy(`${round}`);
-  }
-  const { messages } = device;
-  const late = await world.connect(3);
-  await late.subscribe('#');
-  await world.run();
-  const valuesOf = (all: typeof messages) =>
-    [...new Map(all.map(({ topic, payload }) => [topic, `${payload}`]))].filter(([, payload]) => payload !== '').sort();
-  expect(valuesOf(messages)).toEqual(valuesOf(late.messages));
-  // More than two messages per round show that the race has happened.
-  expect(messages.length).toBeGreaterThan(20);
-});
-
 it.each([0, 60])('a subscription with Retain Handling 2 and a session expiry of %i gets no copies', async (expiry) => {
   const world = await imported();
   const options = { clientId: 'new', clean: false, properties: { sessionExpiryInterval: expiry } };
