@@ -136,9 +136,10 @@ export type {
   StreamTopic,
 } from './machine/metadata-types.ts';
 export { broadcastExchange, broadcastPrefix, isEventKey, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
+export { markerKeyOf } from './machine/queue/deletion-markers.ts';
 export type { ExpiringQueue } from './machine/queue/disuse.ts';
 export type { Fingerprint } from './machine/queue/elements.ts';
-export { type LastValue, type LastValuePage, type LastValueSearch, markerPrefix } from './machine/queue/last-values.ts';
+export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export type { QueueLoss } from './machine/queue/ledger.ts';
 export type { TransactionId } from './machine/queue/prepared.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';

@@ -20,7 +20,7 @@ export interface Extras {
    * The message is the last value of its routing key (`queue/last-values.ts`), or deletes that if its body is empty. A queue with this many last values
    * refuses a further key. Absent: a usual message. Since machine version 21.
    *
-   * Since machine version 36, a `group` above 0 is a log index here: the publish has no effect if the key's value was stored after that entry.
+   * Since machine version 36, a `group` above 0 is a log index here, and makes the publish conditional (`copyRejectionOf`).
    */
   readonly lastValuesMax?: number;
   /** The message is the will of a connection (`queue/wills.ts`), with `repeatKey` as its name, and `delay`. Since machine version 22. */

@@ -20,7 +20,7 @@ export interface ExportedBinding {
 
 /** While `warren migrate` is unfinished, this global parameter says until when deletions of retained messages leave markers, in milliseconds since 1970. */
 export const migrationParameter = 'migrate_retained';
-/** How long a marker stays, and how long after the last copy new ones are stored. */
+/** The lifetime of a marker. Each copy also sets `migrationParameter` this far ahead. */
 export const markerMilliseconds = 7 * 24 * 3_600_000;
 
 const optionsArgument = 'x-mqtt-subscription-opts';

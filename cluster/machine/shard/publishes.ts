@@ -5,7 +5,9 @@ import { type Extras, readExtras } from '../extras.ts';
 import { exchangeOf, routingKeyOf, viewPublish } from '../message-view.ts';
 import type { Arrival } from '../queue/arrivals.ts';
 import { dueTime } from '../queue/delays.ts';
+import { copyRejectionOf, overflowKey } from '../queue/deletion-markers.ts';
 import { enqueueWithExtras } from '../queue/features.ts';
+import { markerPrefix } from '../queue/last-values.ts';
 import type { Queue } from '../queue/queue.ts';
 import { setLastValue } from '../queue/retaining.ts';
 import type { QueueStore } from '../queue/store.ts';
@@ -39,9 +41,9 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
     const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
     // The restore would replace the value with an older one.
     if (queue?.terms.isHeld) return ResultCode.restoring;
-    const present = extras.group > 0 ? queue?.lastValues?.get(routingKeyOf(viewPublish(payload, at))) : undefined;
-    if (present !== undefined && present.index > extras.group) return ResultCode.inUse;
-    return retain(command, at, bytes, extras.lastValuesMax!);
+    const values = extras.group > 0 ? queue?.lastValues : null;
+    const rejection = values && copyRejectionOf(values, routingKeyOf(viewPublish(payload, at)), extras);
+    return rejection ?? retain(command, at, bytes, extras.lastValuesMax!);
   }
   if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);
   const offer: Offer = { extras, isTaken: false, repeatOf: null };
@@ -62,7 +64,11 @@ export function retain(command: NodeCommand, at: number, bytes: number, valuesMa
   const message = viewPublish(payload, at);
   const lifetime = lifetimeOf(message.flags, view.getUint32(at + publishLayout.expiration, true));
   const until = lifetime < 0 || !store.bounds.hasSessions ? 0 : dueTime(store.now, lifetime);
-  const isSet = setLastValue(store, queue, { key: routingKeyOf(message), index, ordinal, bytes, until }, valuesMax);
+  const value = { key: routingKeyOf(message), index, ordinal, bytes, until };
+  const isSet =
+    setLastValue(store, queue, value, valuesMax) ||
+    (value.key.startsWith(markerPrefix) &&
+      setLastValue(store, queue, { ...value, key: overflowKey }, Number.POSITIVE_INFINITY));
   return isSet ? ResultCode.ok : ResultCode.rejected;
 }
 

@@ -150,8 +150,8 @@ export interface BrokerSubscriber {
    */
   retain(request: PublishRequest, isWill: boolean, reply: Reply<void>): void;
   /**
-   * As `retain`, and also sends the message to existing MQTT subscribers (`retained-imports.ts`). Replies false, and does nothing, if the key's message
-   * was stored after `position` of a `RetainedPage`.
+   * As `retain`, and also sends the message to existing MQTT subscribers (`retained-imports.ts`). Replies false, and does nothing, if a client has
+   * deleted the key's message during the migration, or has stored it after `position` of a `RetainedPage`.
    */
   importRetained(request: PublishRequest, position: number, reply: Reply<boolean>): void;
   /** Makes the next `readRetained` see every message whose `retain` has been answered by now, on any node. */

@@ -25,11 +25,12 @@ import { askReplicas } from '../consume/peek.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { noCutoff } from '../names.ts';
+import { repeatKeyOf } from '../publish/extras.ts';
 import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
 import { beingRestored, metadataUnavailable } from '../unavailable.ts';
 import type { RetainedPage } from './api.ts';
-import { deletionKeyOf, markerOf, needsMarker, overflowKey } from './retained-deletions.ts';
+import { deletionMarkerOf } from './retained-deletions.ts';
 import { deliverImported } from './retained-imports.ts';
 
 const question = 'last values';
@@ -37,7 +38,11 @@ const question = 'last values';
 const pageBytes = 64 * 1024;
 /** A message that is this many times smaller than its entry is copied, so that a page keeps little else in memory. */
 const copiedRatio = 4;
-const superseded = new BrokerError('precondition-failed', 'a client has retained a newer message');
+const superseded = new BrokerError('precondition-failed', 'a client has retained a newer message, or deleted it');
+const tooManyDeletions = new BrokerError(
+  'precondition-failed',
+  'during the migration, clients have cleared more topics than retained.messages.max, so Warren cannot tell whether they cleared this one. Publish the message to Warren if it is still needed; after a rehearsal, purge amq.retained',
+);
 
 /** Lets other nodes search the last values of this node's replicas. */
 export function answerLastValues(cluster: Cluster): void {
@@ -63,19 +68,13 @@ export class Retained {
   }
 
   store(request: PublishRequest, isWill: boolean, reply: Reply<void>): void {
-    const lastValuesMax = isWill ? Number.MAX_SAFE_INTEGER : this.#session.broker.options.retainedMax;
+    const { retainedMax } = this.#session.broker.options;
+    const lastValuesMax = isWill ? Number.MAX_SAFE_INTEGER : retainedMax;
     this.withQueue(reply, (queue) => {
-      // Both take the same pipe, so the deletion's result also covers its marker.
-      if (needsMarker(this.#session.broker, request)) this.#markDeleted(queue, request);
+      const marker = deletionMarkerOf(this.#session.broker, request);
+      // The marker and the deletion take the same pipe, so the deletion's result also covers the marker.
+      if (marker !== null) this.#store(queue, marker, { ...noExtras, lastValuesMax: retainedMax }, () => {});
       this.#store(queue, request, { ...noExtras, lastValuesMax }, reply);
-    });
-  }
-
-  #markDeleted(queue: QueueRecord, deletion: PublishRequest): void {
-    const mark = (key: string, lastValuesMax: number, reply: Reply<void>) =>
-      this.#store(queue, markerOf(key, deletion), { ...noExtras, lastValuesMax }, reply);
-    mark(deletionKeyOf(deletion.publication.routingKey), this.#session.broker.options.retainedMax, (outcome) => {
-      if (!outcome.ok && outcome.error.code === 'limit-reached') mark(overflowKey, Number.MAX_SAFE_INTEGER, () => {});
     });
   }
 
@@ -86,7 +85,8 @@ export class Retained {
       const text = notYetInForce('conditionalLastValues', 'importing retained messages', cluster.metadata);
       return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
     }
-    const extras = { ...noExtras, lastValuesMax: options.retainedMax, group: position };
+    const repeatKey = repeatKeyOf(request.publication.routingKey);
+    const extras = { ...noExtras, lastValuesMax: options.retainedMax, group: position, repeatKey };
     const stored: Reply<void> = (outcome) => {
       if (outcome.ok) deliverImported(this.#session, request, reply);
       else reply(outcome.error === superseded ? { ok: true, value: false } : outcome);
@@ -106,6 +106,7 @@ export class Retained {
       refused: (_tag, code) => {
         if (code === ResultCode.rejected) error = tooManyRetained(queue.vhost, extras.lastValuesMax!);
         if (code === ResultCode.inUse) error = superseded;
+        if (code === ResultCode.locked) error = tooManyDeletions;
         if (code === ResultCode.restoring) error = beingRestored(queue);
       },
       unroutable: () => {

@@ -5,7 +5,6 @@
 import type { PublishRequest } from '../../../broker/api.ts';
 import { noCutoff, subscribersExchange } from '../../../broker/names.ts';
 import type { RetainedPage } from '../../../broker/subscriptions/api.ts';
-import { deletionKeyOf, overflowKey } from '../../../broker/subscriptions/retained-deletions.ts';
 import { ImportedRetained, Restored } from '../../../http-answers/index.ts';
 import { importOrigin, isImported } from '../../../message/imported.ts';
 import { encodePassedOn, expirySecondsMax, PassedOn, storeMqtt } from '../../../message/mqtt-properties.ts';
@@ -75,14 +74,10 @@ export const retainedRoutes = (context: Context): Route[] => [
         vhost,
         async (client) => {
           const subscriber = client.openSubscriber();
-          const read = (key: string) =>
-            client.ask<RetainedPage>((_, reply) => subscriber.readRetained(key, '', noCutoff, reply));
-          const { routingKey } = publish.publication;
-          const { messages, position } = await read(routingKey);
+          const { messages, position } = await client.ask<RetainedPage>((_, reply) =>
+            subscriber.readRetained(publish.publication.routingKey, '', noCutoff, reply),
+          );
           if (!messages.every(isImported) || messages.length + publish.bodyBytes === 0) return 0;
-          if ((await read(deletionKeyOf(routingKey))).messages.length > 0) return 0;
-          if (!routingKey.startsWith('$SYS.') && (await read(overflowKey)).messages.length > 0)
-            throw tooManyDeletions();
           return Number(await client.ask<boolean>((_, reply) => subscriber.importRetained(publish, position, reply)));
         },
         true,
@@ -91,11 +86,6 @@ export const retainedRoutes = (context: Context): Route[] => [
     },
   ),
 ];
-
-const tooManyDeletions = () =>
-  badRequest(
-    'during the migration, clients have deleted more retained messages than retained.messages.max, so Warren cannot tell whether they deleted this one: publish it to Warren if it is still needed',
-  );
 
 function requestOf(given: RetainedBody, now: number): PublishRequest {
   const { topic, qos, expiry_seconds: expirySeconds } = given;

@@ -3,9 +3,6 @@
 import { expect, it } from 'vitest';
 import { RequestClient } from '../../../../node/broker/client.ts';
 import { importedBindingOf, migrationParameter } from '../../../../node/broker/mqtt-imports.ts';
-import { noCutoff } from '../../../../node/broker/names.ts';
-import type { RetainedPage } from '../../../../node/broker/subscriptions/api.ts';
-import { deletionKeyOf, overflowKey } from '../../../../node/broker/subscriptions/retained-deletions.ts';
 import { importOrigin } from '../../../../node/message/imported.ts';
 import { storeMqtt } from '../../../../node/message/mqtt-properties.ts';
 import { publicationOf } from '../../../../node/message/outgoing.ts';
@@ -111,7 +108,7 @@ it.each([
   expect([device.isClosed, keysOf(world)]).toEqual([false, []]);
 });
 
-/** Returns the calls with which the route for `warren migrate` reads and imports retained messages. */
+/** Returns the call with which the route for `warren migrate` imports retained messages. */
 async function importerOf(world: MqttWorld) {
   const client = await clientOf(world, 'admin');
   const subscriber = client.openSubscriber();
@@ -126,12 +123,6 @@ async function importerOf(world: MqttWorld) {
   return {
     run,
     copy: (key: string) => run<boolean>((_, reply) => subscriber.importRetained(requestOf(key), 1, reply)),
-    async has(key: string) {
-      subscriber.refreshRetained();
-      return (
-        (await run<RetainedPage>((_, reply) => subscriber.readRetained(key, '', noCutoff, reply))).messages.length > 0
-      );
-    },
   };
 }
 
@@ -144,30 +135,30 @@ const trackDeletions = (world: MqttWorld, milliseconds: number) =>
     value: world.cluster.clock.wall() + milliseconds,
   });
 
-it("keeps a hidden marker of a client's deleted retained message only during a migration", async () => {
+it('a copy does not restore a message that a client has deleted during the migration', async () => {
   const world = await imported();
-  const [device, { has }] = [await world.connect(), await importerOf(world)];
+  const [device, { copy }] = [await world.connect(), await importerOf(world)];
   await device.retain('before', '');
   await trackDeletions(world, 2_000);
   await device.retain('a.b/c', '');
   await world.run(2_000);
   await device.retain('after', '');
-  const marked = [];
-  for (const key of ['before', 'a/b.c', 'after']) marked.push(await has(deletionKeyOf(key)));
-  expect(marked).toEqual([false, true, false]);
   await device.subscribe(['#', '+/+', '$SYS/#']);
   expect(await device.heard()).toEqual([]);
+  expect([await copy('before'), await copy('a/b.c'), await copy('after')]).toEqual([true, false, true]);
 });
 
-it("markers have their own limit, and leave the clients' limit to them", async () => {
+it('markers of deletions have their own limit, beyond which copies fail', async () => {
   const world = await MqttWorld.start({ nodes: 1, broker: { retainedMax: 2 } });
-  const [device, { has }] = [await world.connect5(), await importerOf(world)];
+  const [device, { copy }] = [await world.connect5(), await importerOf(world)];
   await trackDeletions(world, 600_000);
   for (const topic of 'aab') await device.retain(topic, '');
-  expect(await has(overflowKey)).toBe(false);
+  expect(await copy('x')).toBe(true);
   await device.retain('c', '');
-  for (const topic of 'xyz') await device.retain(topic, 'kept');
-  expect([await has(overflowKey), await has('x'), await has('y'), await has('z')]).toEqual([true, true, true, false]);
+  await expect(copy('c')).rejects.toThrow('cleared more topics');
+  for (const topic of 'yz') await device.retain(topic, 'kept');
+  await device.subscribe('#');
+  expect(await device.heard()).toEqual(['x on q1 retain', 'y kept q1 retain']);
 });
 
 it('a copied retained message reaches only the MQTT subscriptions that were made here, with the RETAIN flag', async () => {
