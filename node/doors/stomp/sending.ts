@@ -111,18 +111,23 @@ export class Sending {
         (hasTerms(headers) ? !this.#subscriptions.consumes(name) : client.subscriber.isPassing(name));
       target.isCompared = true;
       const mustDeclare = mustCompare || (kind === 'queue' && !client.subscriber.hasQueue(name));
-      const mayNeedGroups = hasGroup(headers);
-      if (!mustDeclare && !(mayNeedGroups && client.channel.groupsPreparation(name) !== null)) continue;
+      if (!mustDeclare && !hasGroup(headers)) continue;
       const next = () => this.#declare(targets, at + 1, headers, then);
-      const prepareGroups = () => {
-        const prepare = mayNeedGroups ? client.channel.groupsPreparation(name) : null;
-        if (prepare === null) next();
-        else prepare(client.ask(next));
-      };
-      return mustDeclare ? declareNamed(client, target.destination, headers, prepareGroups) : prepareGroups();
+      if (mustDeclare)
+        return declareNamed(client, target.destination, headers, () => {
+          if (!this.#beginGroups(name, headers, next)) next();
+        });
+      if (this.#beginGroups(name, headers, next)) return;
     }
     // A queue that was deleted meanwhile would have taken the message with it.
     const isThere = ({ destination: { kind, key } }: Target) => kind !== 'queue' || client.subscriber.hasQueue(key);
     then(from === 0 ? targets : targets.filter(isThere));
+  }
+
+  /** Starts to turn groups on for a grouped message. Returns false, and does not call `done`, if the queue needs no change. */
+  #beginGroups(queue: string, headers: Headers, done: () => void): boolean {
+    const prepare = hasGroup(headers) ? this.#client.channel.groupsPreparation(queue) : null;
+    prepare?.(this.#client.ask(done));
+    return prepare !== null;
   }
 }
