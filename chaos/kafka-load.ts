@@ -29,7 +29,7 @@ export interface KafkaLoadOptions {
   readonly hasTransactions: boolean;
 }
 
-/** kafkajs can take one node for another if it begins at an address that a node advertises (`node/docs/kafka.md`). */
+/** kafkajs can take one node for another if it begins at an address that a node advertises (`node/docs/protocols/kafka.md`). */
 const seedPrefix = 'seed.';
 const tickMilliseconds = 10;
 /** Records that a producer sends at once. */

@@ -146,7 +146,7 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
   moves       starts a cluster of its own: what a fourth node that joins costs publishers, with --n messages (default 600,000) waiting
   processes   starts clusters of its own: what nodes with two processes cost beside nodes with one, with --n messages (default 20,000) for each
               process; a consumer at a process without a replica; an idle process; and declarations after the death of a node's processes
-  compare     Warren beside RabbitMQ and the ceiling, for the rows of node/docs/performance.md that name this suite
+  compare     Warren beside RabbitMQ and the ceiling, for the rows of node/docs/reference/performance.md that name this suite
 
 Options
   --url URL        amqp://user:password@host:port/vhost; repeat it to spread publishers and consumers over nodes

@@ -43,7 +43,7 @@ import { upgradeConditions } from '../../node/observe/statistics/upgrade.ts';
 import { pageWith, tableOf } from './marked-tables.ts';
 
 export function findingsPage(): string {
-  return pageWith('node/docs/findings.md', {
+  return pageWith('node/docs/reference/findings.md', {
     queues: findingsTable(ofQueues()),
     streams: findingsTable(ofStreams()),
     pushes: findingsTable(ofBridges()),

@@ -23,14 +23,14 @@ import { metricsPage } from './metrics.ts';
 
 /** The generated files, by their path below the root. */
 export const generated: Readonly<Record<string, () => string>> = {
-  'node/docs/settings.md': settingsPage,
-  'node/docs/http-api.md': httpPage,
-  'node/docs/rights.md': rightsPage,
-  'node/docs/queues.md': queuesPage,
-  'node/docs/commands.md': commandsPage,
-  'node/docs/limits.md': limitsPage,
-  'node/docs/metrics.md': metricsPage,
-  'node/docs/findings.md': findingsPage,
+  'node/docs/reference/settings.md': settingsPage,
+  'node/docs/reference/http-api.md': httpPage,
+  'node/docs/reference/permissions.md': rightsPage,
+  'node/docs/guides/queues.md': queuesPage,
+  'node/docs/reference/commands.md': commandsPage,
+  'node/docs/reference/limits.md': limitsPage,
+  'node/docs/reference/metrics.md': metricsPage,
+  'node/docs/reference/findings.md': findingsPage,
   'node/compose.env': composeVariables,
 };
 
@@ -79,11 +79,11 @@ data.folder = /srv/warren          # a comment may stand behind a value and a sp
 log.cache.bytes = 500MB
 \`\`\`
 
-[Start](start.md#in-production-three-machines) has a whole file for three machines. A node takes each setting from the first of these places that has it:
+[Start](../operations/install.md#in-production-three-machines) has a whole file for three machines. A node takes each setting from the first of these places that has it:
 
 1. a flag: \`npx warren node --amqp.port 5672\`
 2. an environment variable: \`WARREN_AMQP_PORT=5672\`
-3. the file that \`--config\` or \`WARREN_CONFIG\` names; it may also have [keys of \`rabbitmq.conf\`](rabbitmq.md#bring-settings-over)
+3. the file that \`--config\` or \`WARREN_CONFIG\` names; it may also have [keys of \`rabbitmq.conf\`](../protocols/rabbitmq.md#bring-settings-over)
 4. its default
 
 Settings that begin with \`tls.\` may have \`amqp.\` before that: \`amqp.tls.key.file\` is \`tls.key.file\`.
@@ -144,8 +144,8 @@ function rightsPage(): string {
   return `# Rights
 
 Each operation takes the same right through every door. [HTTP](http-api.md) says for each route which users may call it: routes below \`/api/\` take a tag, \`management\` at least,
-except those of [messages](http-messages.md). Whatever is in a virtual host takes permissions there; \`monitoring\` sees all virtual hosts, and \`administrator\` also changes them.
-Logins by [token](oauth.md#what-it-allows) have the same rights, by scopes.
+except those of [messages](../protocols/http.md). Whatever is in a virtual host takes permissions there; \`monitoring\` sees all virtual hosts, and \`administrator\` also changes them.
+Logins by [token](../operations/oauth.md#what-it-allows) have the same rights, by scopes.
 
 | operation | who | permission | ${protocols.map(({ name }) => name).join(' | ')} | Amazon SQS and SNS | command |
 |---|---|---|---|---|${'---|'.repeat(protocols.length)}
@@ -168,7 +168,7 @@ function queuesPage(): string {
     ([name, { about, policy }]) => `| \`${name}\` | ${about} | ${policy === undefined ? '' : countingWords[policy]} |`,
   );
   const table = ['| argument | effect | what counts if a policy sets it too |', '|---|---|---|', ...rows].join('\n');
-  const page = readFileSync(`${root}node/docs/queues.md`, 'utf8');
+  const page = readFileSync(`${root}node/docs/guides/queues.md`, 'utf8');
   const [, before, after] = /^(.*<!-- arguments: [^\n]*\n).*(\n<!-- end -->.*)$/s.exec(page)!;
   return `${before}${table}${after}`;
 }

@@ -43,7 +43,7 @@ export function httpPage(): string {
   const ui = { method: 'GET', path: '/', description, access: accessOf('GET /', 'http') } as const;
   return `# HTTP API
 
-Each node has an HTTP port, 15672 by default, and answers for the whole cluster. Programs that exchange messages begin at [Messages by HTTP](http-messages.md).
+Each node has an HTTP port, 15672 by default, and answers for the whole cluster. Programs that exchange messages begin at [Messages by HTTP](../protocols/http.md).
 
 ## Health checks, metrics and nodes
 
@@ -51,7 +51,7 @@ ${table([ui, ...plainRoutes])}
 
 ## Management API
 
-Paths, fields and statuses are those of RabbitMQ's management API. Requests need a user and password (basic authentication), or a [token](oauth.md)
+Paths, fields and statuses are those of RabbitMQ's management API. Requests need a user and password (basic authentication), or a [token](../operations/oauth.md)
 (\`Authorization: Bearer TOKEN\`). Names in a path are percent-encoded: the virtual host \`/\` is \`%2F\`.
 
 \`\`\`sh

@@ -18,7 +18,7 @@ import { pageWith, tableOf } from './marked-tables.ts';
 
 export function limitsPage(): string {
   const table = (rows: readonly Row[]) => tableOf(['what', 'limit', 'setting'], rows);
-  return pageWith('node/docs/limits.md', {
+  return pageWith('node/docs/reference/limits.md', {
     messages: table(ofMessages),
     clients: table(ofClients),
     streams: table(ofStreams),
@@ -125,7 +125,7 @@ const ofStreams = [
 ];
 
 const ofPushes = [
-  set('[pushes](pushes.md) in a cluster; each is also a parameter of its virtual host', 'bridges.max'),
+  set('[pushes](../guides/pushes.md) in a cluster; each is also a parameter of its virtual host', 'bridges.max'),
   fixed('bytes of the name of a push', pushBounds.nameBytes),
   fixed('its address', sizeText(pushBounds.urlBytes)),
   fixed('its headers, as JSON', sizeText(pushBounds.headersBytes)),

@@ -127,16 +127,15 @@ it.each([...pages, 'node/kubernetes/warren.yaml'])('%s names the present version
   expect(named.filter((each) => each !== version)).toEqual([]);
 });
 
-it('the README lists every page of the manual', () => {
-  const text = read('README.md');
-  const manual = pages.filter((path) => path.startsWith('node/docs/'));
-  expect(manual.filter((path) => !text.includes(`](${path})`))).toEqual([]);
+it('the index of the manual lists every other page', () => {
+  const index = read('node/docs/README.md');
+  const manual = pages.filter((path) => /^node\/docs\/.*\//.test(path)).map((path) => path.slice('node/docs/'.length));
+  expect(manual.filter((name) => !index.includes(`](${name})`))).toEqual([]);
 });
 
-it('the index of the manual lists every other page', () => {
-  const [, byPage = ''] = read('node/docs/README.md').split('\n## By page\n');
-  const manual = readdirSync(join(root, 'node/docs')).filter((name) => name.endsWith('.md') && name !== 'README.md');
-  expect(manual.filter((name) => !byPage.includes(`](${name})`))).toEqual([]);
+it('the README links to every part of the manual', () => {
+  const parts = new Set(pages.map((path) => /^node\/docs\/[^/]+\//.exec(path)?.[0]).filter(Boolean));
+  expect([...parts].filter((part) => !read('README.md').includes(`](${part}`))).toEqual([]);
 });
 
 it('the README fits on a screen or two', () => {

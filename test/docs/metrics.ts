@@ -11,7 +11,7 @@ export function metricsPage(): string {
   const metrics = metricsIn(renderMetrics(measures, true, 'aggregated', {} as ChannelSums));
   const own = metrics.filter(({ name }) => name.startsWith('warren_'));
   const compatible = metrics.filter(({ name }) => name.startsWith('rabbitmq_'));
-  return pageWith('node/docs/metrics.md', {
+  return pageWith('node/docs/reference/metrics.md', {
     warren: tableOf(
       ['metric', 'type', 'labels', 'meaning'],
       own.map(({ name, type, labels, help }) => [`\`${name}\``, type, labels.join(', '), help]),

@@ -17,7 +17,7 @@ const rowsOf = (page: string): string[] =>
   matchesOf(readFileSync(join(root, 'node/docs', page), 'utf8'), /^\| `([\w-]+)` \|/gm);
 
 it('the manual has a row for each metric of Warren; else add what it measures to test/docs/metrics.ts', () => {
-  const listed = rowsOf('metrics.md').filter((name) => name.startsWith('warren_'));
+  const listed = rowsOf('reference/metrics.md').filter((name) => name.startsWith('warren_'));
   expect(listed).toContain('warren_confirm_seconds');
   expect(sorted(listed)).toEqual(sorted(matchesOf(sourcesIn('node/observe'), /'(warren_\w+)'/g)));
 });
@@ -30,5 +30,5 @@ it('the manual has a row for each kind of finding; else add a situation to test/
   );
   const kinds = expressions.flatMap((expression) => matchesOf(expression, /'([a-z-]+)'/g));
   expect(kinds).toContain('no-majority');
-  expect(sorted(rowsOf('findings.md'))).toEqual(sorted(kinds));
+  expect(sorted(rowsOf('reference/findings.md'))).toEqual(sorted(kinds));
 });

@@ -9,7 +9,7 @@ import { useCluster } from './support.ts';
 
 const cluster = useCluster();
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const page = readFileSync(`${root}node/docs/http-messages.md`, 'utf8');
+const page = readFileSync(`${root}node/docs/protocols/http.md`, 'utf8');
 const examplesIn = (text: string, language: string) =>
   [...text.matchAll(new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``, 'g'))].map((match) => match[1]!);
 

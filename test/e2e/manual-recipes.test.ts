@@ -10,7 +10,7 @@ const cluster = useCluster({ nodes: 1 });
 
 test('a poison message ends in the queue for failures, after all recipes for the queue `work`', async () => {
   const { http } = cluster().nodes[0]!;
-  const page = readFileSync(`${root}node/docs/queues.md`, 'utf8');
+  const page = readFileSync(`${root}node/docs/guides/queues.md`, 'utf8');
   const recipes = page.slice(page.indexOf('## Poison messages'), page.indexOf('## Dead letters'));
   const lines = [...recipes.matchAll(/^npx warren (.*)$/gm)].map(([, line]) => line!.replaceAll('"', ''));
   for (const line of [...lines, 'queues declare work'])

@@ -14,7 +14,7 @@ it('resizes one message, and makes a dead letter of the other', async () => {
   const warren = await startWarren({ nodes: 1 });
   onTestFinished(() => warren.stop());
   const [port] = await freePorts(1);
-  const example = (language: string) => manualExample('pushes.md', language).replaceAll('8080', `${port}`);
+  const example = (language: string) => manualExample('guides/pushes.md', language).replaceAll('8080', `${port}`);
   const handler = spawn(process.execPath, ['--input-type=module', '-e', example('js')]);
   onTestFinished(() => void handler.kill());
   let printed = '';

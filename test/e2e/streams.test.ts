@@ -10,7 +10,7 @@ import { useCluster } from './support.ts';
 
 const cluster = useCluster();
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const page = readFileSync(`${root}node/docs/streams.md`, 'utf8');
+const page = readFileSync(`${root}node/docs/guides/streams.md`, 'utf8');
 const examplesIn = (language: string) =>
   [...page.matchAll(new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``, 'g'))].map((match) => match[1]!);
 

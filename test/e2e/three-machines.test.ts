@@ -59,7 +59,7 @@ test('nodes on three machines form a cluster', async (context) => {
   } catch (error) {
     context.skip(`no network namespaces here: ${(error as Error).message.trim()}`);
   }
-  const page = readFileSync(`${root}node/docs/start.md`, 'utf8');
+  const page = readFileSync(`${root}node/docs/operations/install.md`, 'utf8');
   const [, settings] = /^```ini\n(cluster\.nodes = [^`]*)```$/m.exec(page)!;
   const [command] = /^npx warren node --config \/etc\/warren\.conf --node\.name n1$/m.exec(page)!;
   const file = `${folder}/warren.conf`;

@@ -131,7 +131,7 @@ describe.skipIf(names.length === 0)('when the node of all clients, which leads s
   });
 
   test.skipIf(!names.includes('proton'))("the manual's example runs", async () => {
-    const script = manualExample('amqp10.md', 'python').replace(
+    const script = manualExample('protocols/amqp10.md', 'python').replace(
       /localhost:567(\d)/g,
       (_, digit) => new URL(reachable[digit - 2]!).host,
     );

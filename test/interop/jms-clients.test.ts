@@ -57,7 +57,7 @@ function startJava(...args: string[]): Program {
 
 function startExample(): Program {
   const file = join(folder, 'Hello.java');
-  writeFileSync(file, manualExample('jms.md', 'java').replaceAll('localhost:5672', hostOf(survivor)));
+  writeFileSync(file, manualExample('protocols/jms.md', 'java').replaceAll('localhost:5672', hostOf(survivor)));
   return startJava(file);
 }
 

@@ -121,7 +121,7 @@ const ordersIn = (lines: readonly string[]): number[] =>
 /** Saves the page's files in the cluster's folder, where its commands run. */
 function openPage(cluster: LocalCluster, kafka: string) {
   const block = (heading: string, language = 'sh') =>
-    manualExample('migrate-kafka.md', language, heading)
+    manualExample('protocols/migrate-kafka.md', language, heading)
       .replaceAll('kafka:9092', kafka)
       .replace(/n(\d):9092/g, (_, node) => nodes[node - 1]!);
   const cwd = cluster.folder;

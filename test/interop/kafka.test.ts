@@ -28,7 +28,7 @@ async function round(command: Command): Promise<void> {
 }
 
 test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('kcat runs the examples of the manual', () => {
-  const page = readFileSync(source('../../node/docs/kafka.md'), 'utf8');
+  const page = readFileSync(source('../../node/docs/protocols/kafka.md'), 'utf8');
   const [, ...examples] = /```sh\n([\s\S]*?)```/.exec(page)![1]!.trim().split('\n');
   const ported = examples
     .join('\n')

@@ -34,7 +34,7 @@ async function ask(node: number, method: string, path: string, body?: object | s
 const durable = { durable: true };
 
 test("definitions come back by the manual's commands", async () => {
-  const manual = readFileSync(new URL('../../node/docs/access.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../../node/docs/operations/users.md', import.meta.url), 'utf8');
   const commands = [...manual.matchAll(/^curl .*\/api\/definitions.*$/gm)].map(([command]) => command);
   expect(commands).toHaveLength(2);
   const folder = mkdtempSync(join(tmpdir(), 'warren-definitions-'));

@@ -62,7 +62,7 @@ describe.skipIf(isMissing('mosquitto-clients', { command: 'sh', args: ['-c', 'co
   'Mosquitto',
   () => {
     test("runs the manual's commands", async () => {
-      const script = manualExample('mqtt.md', 'sh').replace(
+      const script = manualExample('protocols/mqtt.md', 'sh').replace(
         /-p (188\d)/g,
         (_, port) => `-p ${ports[Number(port) - 1883]}`,
       );

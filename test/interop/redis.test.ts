@@ -79,7 +79,7 @@ test.skipIf(hasNoPython).for([
   ['streams', '## Streams', "{'order': '17', 'state': 'paid'}"],
   ['locks', '## Locks', 'only one worker is here'],
 ])("the manual's example of %s runs", async ([, heading, output]) => {
-  const example = manualExample('redis.md', 'python', heading);
+  const example = manualExample('protocols/redis.md', 'python', heading);
   const script = example.replace(/63[78]\d/g, (port) => `${ports[Number(port) - 6_379]}`);
   expect(await start(python('-c', script)).finished()).toEqual([output]);
 });

@@ -13,7 +13,7 @@ import { hasNoSerializers, serializers } from './schemas/serializers.ts';
 const free = await freePorts(14);
 const withFreePorts = (text: string) =>
   text.replace(/\d{4}/g, (port) => `${free[[9092, 9093, 9094, 8081, 8082].indexOf(Number(port))]}`);
-const [setting = '', url = ''] = withFreePorts(manualExample('schemas.md', 'ini')).trim().split(' = ');
+const [setting = '', url = ''] = withFreePorts(manualExample('guides/schemas.md', 'ini')).trim().split(' = ');
 const servers = free.slice(0, 3).map((port) => `127.0.0.1:${port}`);
 const registryJar = join(cacheFolder, 'apicurio/quarkus-run.jar');
 const hasNoRegistry = isMissing('Apicurio Registry', { command: 'jar', args: ['--list', '--file', registryJar] });
@@ -40,7 +40,7 @@ describe.skipIf(hasNoRegistry || hasNoSerializers || hasNoBrowser || !isLong)('a
     const folder = mkdtempSync(join(tmpdir(), 'warren-registry-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const file = join(folder, 'registry.properties');
-    writeFileSync(file, withFreePorts(manualExample('schemas.md', 'properties')));
+    writeFileSync(file, withFreePorts(manualExample('guides/schemas.md', 'properties')));
     const args = [`-Dquarkus.config.locations=${file}`, `-Djava.io.tmpdir=${folder}`];
     const registry = harness().start({ command: 'java', args: [...args, '-jar', registryJar] });
     await registry.wrote('Listening on');

@@ -84,7 +84,10 @@ afterAll(async () => {
 });
 
 test.skipIf(hasNoStompPy)("the manual's example in Python runs", async () => {
-  const script = manualExample('stomp.md', 'python').replace(/6161\d/g, (port) => `${ports[Number(port) - 61_613]}`);
+  const script = manualExample('protocols/stomp.md', 'python').replace(
+    /6161\d/g,
+    (port) => `${ports[Number(port) - 61_613]}`,
+  );
   expect(await start(python('-c', script)).finished()).toEqual(['paid']);
 });
 
@@ -93,7 +96,7 @@ test.skipIf(hasNoBrowser)("the manual's example for a web page runs", async () =
   const logged: string[] = [];
   page.on('console', (message) => logged.push(message.text()));
   await page.addScriptTag({
-    content: manualExample('stomp.md', 'js').replace('15672', new URL(cluster.nodes[0]!.http).port),
+    content: manualExample('protocols/stomp.md', 'js').replace('15672', new URL(cluster.nodes[0]!.http).port),
   });
   // The example does not tell when it has subscribed.
   const news = { routing_key: 'news', payload: 'sale', payload_encoding: 'string', properties: {} };

@@ -26,7 +26,7 @@ export function readManifest(text = manifestText()): readonly Document[] {
 
 /** The manifest with what the manual adds for Kafka's clients outside of Kubernetes: a service, last, and variables. */
 export function readManifestForOutside(): readonly Document[] {
-  const [, added = ''] = /```yaml\n(.*?)```/s.exec(textOf('node/docs/kafka.md')) ?? [];
+  const [, added = ''] = /```yaml\n(.*?)```/s.exec(textOf('node/docs/protocols/kafka.md')) ?? [];
   const [service, variables] = readManifest(added) as unknown as [Document, Variable[]];
   const documents = readManifest();
   documents.find(({ kind }) => kind === 'StatefulSet')!.spec.template.spec.containers[0].env.push(...variables);

@@ -169,7 +169,7 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
 );
 
 test('each difference from Kafka is a row of the manual', () => {
-  const page = readFileSync(source('../../node/docs/kafka.md'), 'utf8');
+  const page = readFileSync(source('../../node/docs/protocols/kafka.md'), 'utf8');
   expect(differences.filter(([row]) => !page.includes(`\n| ${row} |`))).toEqual([]);
 });
 

@@ -46,14 +46,14 @@ it('a copy reaches the second cluster, and a shovel drains it', async () => {
     federation: `--uri ${uri()}`,
   };
   for (const [kind, flags] of Object.entries(bridges)) await warren(`${kind} add own ${flags}`);
-  await follow('remote-shovels.md', 2);
+  await follow('guides/remote-shovels.md', 2);
   const pausedIn = async (cluster: typeof here) =>
     (await warren('definitions export', cluster)).split('"paused": true').length - 1;
   expect([await pausedIn(here), await pausedIn(there)]).toEqual([0, 3]);
   for (const kind of Object.keys(bridges)) await warren(`${kind} delete own`);
   await warren('publish --exchange orders new first');
   await expect.poll(() => warren('get orders', there)).toContain('first');
-  await follow('remote-shovels.md', 0);
+  await follow('guides/remote-shovels.md', 0);
   expect(await warren('consume orders --count 1')).toContain('first');
   await expect.poll(() => warren('shovels')).toMatch(/^drain +orders at amqp:..127.0.0.1:\d+ +orders +running/m);
   expect(await warren('definitions export')).toContain('add --secrets');
@@ -61,7 +61,7 @@ it('a copy reaches the second cluster, and a shovel drains it', async () => {
 });
 
 it('a consumer gets the messages of the upstream', async () => {
-  await follow('federation.md', 0);
+  await follow('guides/federation.md', 0);
   await warren('publish orders second', there);
   expect(await warren('consume orders --count 1')).toContain('second');
   await expect.poll(() => warren('federation')).toMatch(/^queue orders +old +orders at amqp:\S+ +running +1$/m);

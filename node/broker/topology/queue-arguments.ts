@@ -69,7 +69,7 @@ export const queueArguments = {
     value: oneOf(['classic', 'quorum', 'jms', 'stream'], (type) => `"unsupported queue type '${type}'"`),
     of: 'queues and streams',
     about:
-      '`classic` (default), `quorum`, `jms`, or `stream` for a [stream](streams.md). The first three are stored alike. Those of type `quorum` have [priorities](#priorities) by default, and tell consumers [which try it is](#which-try-is-it); those of type `jms` have [priorities and groups](jms.md#priorities-and-groups)',
+      '`classic` (default), `quorum`, `jms`, or `stream` for a [stream](streams.md). The first three are stored alike. Those of type `quorum` have [priorities](#priorities) by default, and tell consumers [which try it is](#which-try-is-it); those of type `jms` have [priorities and groups](../protocols/jms.md#priorities-and-groups)',
   },
   'x-message-ttl': {
     value: time,

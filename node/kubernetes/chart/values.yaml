@@ -1,4 +1,4 @@
-# The manual is node/docs/kubernetes.md. The chart makes no Secret: each `secret` names one that exists in the namespace.
+# The manual is node/docs/operations/kubernetes.md. The chart makes no Secret: each `secret` names one that exists in the namespace.
 
 # Name of the Service, and the beginning of all other names. Default: the name of the release. A cluster cannot change it.
 name: ""

@@ -19,7 +19,7 @@ export async function expectSameResults(
   features: Features,
   differences: readonly Difference[],
 ): Promise<void> {
-  const page = readFileSync(join(root, 'node/docs/mqtt.md'), 'utf8');
+  const page = readFileSync(join(root, 'node/docs/protocols/mqtt.md'), 'utf8');
   expect(differences.map(([row]) => row).filter((row) => !page.includes(`\n| ${row} |`))).toEqual([]);
   const normalize = (lines: readonly string[]) =>
     lines.map((line) => differences.reduce((text, [, remove]) => remove(text), line));

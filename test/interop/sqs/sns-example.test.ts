@@ -20,7 +20,9 @@ it.skipIf(isMissing('Python', python('-c', 'import boto3')))('the example fills 
   const [port] = await freePorts(1);
   const { origin } = new URL(warren.httpUrl);
   const example = (language: string) =>
-    manualExample('sns.md', language).replaceAll('8080', `${port}`).replaceAll('http://127.0.0.1:15672', origin);
+    manualExample('protocols/sns.md', language)
+      .replaceAll('8080', `${port}`)
+      .replaceAll('http://127.0.0.1:15672', origin);
   expect(example('python')).toContain(origin);
   writeFileSync(join(cwd, 'uploads.py'), example('python'));
   const handler = spawn(process.execPath, ['--input-type=module', '-e', example('js')]);

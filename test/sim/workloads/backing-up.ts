@@ -1,5 +1,5 @@
 // Backs up a queue, a compacted stream and a stream with a limit while clients use them, again and again. Each backup is restored under other names,
-// and each copy must show its original at one moment of that backup (`node/docs/backup.md`).
+// and each copy must show its original at one moment of that backup (`node/docs/operations/backup.md`).
 
 import type { Contents } from '../../../node/backup/contents.ts';
 import { readContents } from '../../../node/backup/manifest.ts';

@@ -38,7 +38,8 @@ export function clusterRoutes(context: Context): Route[] {
       'GET',
       'upgrade',
       {
-        about: 'where an [upgrade](upgrade.md#hold-an-upgrade) stands: its state, the older nodes, and the hold',
+        about:
+          'where an [upgrade](../operations/upgrade.md#hold-an-upgrade) stands: its state, the older nodes, and the hold',
         answers: { 200: Upgrade },
       },
       () => {
@@ -101,7 +102,7 @@ function replicationRoutes({ admin }: Context): Route[] {
       'replication',
       {
         about:
-          '[changes the number of replicas](operate.md#change-the-replication-factor); the shards follow in the background',
+          '[changes the number of replicas](../operations/cluster.md#change-the-replication-factor); the shards follow in the background',
         body: f.object({
           replication: f.about(f.wholeNumber(), f.inWords(replications.map(String), 'or')),
           force: f.about(f.flag, 'also if every message then has a single copy'),

@@ -43,7 +43,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups',
       listing(
-        "consumer groups of [Kafka's clients](kafka.md#consumer-groups), and named readers of streams: members, topics, and how many records they are behind. A process gives the 10,000 that are furthest behind, as far as they fit into `question.answer.bytes.max`",
+        "consumer groups of [Kafka's clients](../protocols/kafka.md#consumer-groups), and named readers of streams: members, topics, and how many records they are behind. A process gives the 10,000 that are furthest behind, as far as they fit into `question.answer.bytes.max`",
         ListedGroup,
       ),
       (request) => listed(request, () => true),

@@ -69,7 +69,7 @@ export function deadLetterRoutes(context: Context): Route[] {
       'queues/:vhost/:queue/move',
       {
         about:
-          'moves messages. Each is in one queue, even if nodes die meanwhile, [with two exceptions](queues.md#move-messages-between-queues)',
+          'moves messages. Each is in one queue, even if nodes die meanwhile, [with two exceptions](../guides/queues.md#move-messages-between-queues)',
         body: moveBody,
         answers: { 200: Moved },
       },

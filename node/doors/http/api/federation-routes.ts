@@ -44,8 +44,11 @@ export function federationRoutes(context: Context): Route[] {
       return done;
     });
   return [
-    route('GET', 'federation-links', links('the links of [federation](federation.md), and what they do'), (request) =>
-      listed(request, false),
+    route(
+      'GET',
+      'federation-links',
+      links('the links of [federation](../guides/federation.md), and what they do'),
+      (request) => listed(request, false),
     ),
     route('GET', 'federation-links/:vhost', links('links of a virtual host'), (request, { vhost }) =>
       listed(request, false, vhost),

@@ -56,7 +56,7 @@ export function findRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue/find',
-      searching('one step of a [search](queues.md#find-a-message) in a queue or stream'),
+      searching('one step of a [search](../guides/queues.md#find-a-message) in a queue or stream'),
       (request, { vhost, queue }) => find(context, request, vhost, 'queue', queue),
     ),
     route(
@@ -69,7 +69,7 @@ export function findRoutes(context: Context): Route[] {
       'POST',
       'queues/:vhost/:queue/replay',
       {
-        about: 'moves messages of a [search](queues.md#find-a-message) back to where they died',
+        about: 'moves messages of a [search](../guides/queues.md#find-a-message) back to where they died',
         body: replayBody,
         answers: { 200: Replayed },
       },

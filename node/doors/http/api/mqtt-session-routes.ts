@@ -46,8 +46,11 @@ export function mqttSessionRoutes(context: Context): Route[] {
   };
   const queueOf = (vhost: string, client: string) => metadata.queue(admin.vhost(vhost), sessionQueueOf(client));
   return [
-    route('GET', 'mqtt-sessions', sessionList('lasting sessions of [MQTT](mqtt.md), named by client id'), (request) =>
-      listed(request, visibleVhosts(metadata.access, request.principal), ''),
+    route(
+      'GET',
+      'mqtt-sessions',
+      sessionList('lasting sessions of [MQTT](../protocols/mqtt.md), named by client id'),
+      (request) => listed(request, visibleVhosts(metadata.access, request.principal), ''),
     ),
     route('GET', 'mqtt-sessions/:vhost', sessionList('lasting MQTT sessions of a virtual host'), (request, { vhost }) =>
       listed(request, only(admin.vhost(vhost)), vhost),

@@ -238,7 +238,7 @@ function parameterRoutes(context: Context): Route[] {
       'parameters/:component/:vhost/:name',
       {
         about:
-          'sets a parameter; the component `push` defines a [push](pushes.md), `shovel` a [shovel](shovels.md), and `federation-upstream` an [upstream](federation.md)',
+          'sets a parameter; the component `push` defines a [push](../guides/pushes.md), `shovel` a [shovel](../guides/shovels.md), and `federation-upstream` an [upstream](../guides/federation.md)',
         body: parameterBody,
         answers: whenSet,
       },

@@ -32,7 +32,9 @@ export function pushRoutes(context: Context): Route[] {
       return done;
     });
   return [
-    route('GET', 'pushes', pushList('[pushes](pushes.md), and what they do'), (request) => listed(request, {})),
+    route('GET', 'pushes', pushList('[pushes](../guides/pushes.md), and what they do'), (request) =>
+      listed(request, {}),
+    ),
     route('GET', 'pushes/:vhost', pushList('pushes of a virtual host'), (request, { vhost }) =>
       listed(request, { vhost: admin.vhost(vhost) }),
     ),

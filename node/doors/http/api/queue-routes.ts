@@ -145,7 +145,7 @@ export function queueRoutes(context: Context): Route[] {
       'GET',
       'queues/:vhost/:queue/messages',
       {
-        about: 'the first ready messages, which stay as they are, or [records of a stream](streams.md#http)',
+        about: 'the first ready messages, which stay as they are, or [records of a stream](../guides/streams.md#http)',
         query: lookQuery,
         answers: { 200: arrayOf(Message) },
         answerHeaders: { 'x-next-offset': 'where to continue in a stream' },

@@ -11,7 +11,7 @@ import type { Context } from './context.ts';
 import type { SchemaRegistry } from './schema-registry.ts';
 
 const described = (kind: string) => ({
-  about: `a [schema](schemas.md) by its id, for readers of the ${kind}. 204: no registry is set for the virtual host`,
+  about: `a [schema](../guides/schemas.md) by its id, for readers of the ${kind}. 204: no registry is set for the virtual host`,
   answers: { 200: RecordSchema, ...whenDone },
 });
 

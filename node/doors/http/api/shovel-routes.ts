@@ -45,7 +45,9 @@ export function shovelRoutes(context: Context): Route[] {
       return done;
     });
   return [
-    route('GET', 'shovels', shovelList('[shovels](shovels.md), and what they do'), (request) => listed(request, {})),
+    route('GET', 'shovels', shovelList('[shovels](../guides/shovels.md), and what they do'), (request) =>
+      listed(request, {}),
+    ),
     route('GET', 'shovels/:vhost', shovelList('shovels of a virtual host'), (request, { vhost }) =>
       listed(request, { vhost: admin.vhost(vhost) }),
     ),

@@ -37,7 +37,11 @@ export function streamRoutes(context: Context): Route[] {
     route(
       'PUT',
       'stream/super-streams/:vhost/:stream',
-      { about: 'declares a [stream in partitions](streams.md#partitions)', body: superStreamBody, ...declaring },
+      {
+        about: 'declares a [stream in partitions](../guides/streams.md#partitions)',
+        body: superStreamBody,
+        ...declaring,
+      },
       (request, { vhost, stream }) => declarePartitions(context, request, vhost, stream),
     ),
     route(

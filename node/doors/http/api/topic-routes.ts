@@ -37,8 +37,11 @@ export function topicRoutes(context: Context): Route[] {
     return ok(await list(topicsIn(metadata, vhosts), topicKind(context), query, options, turns, pages));
   };
   return [
-    route('GET', 'topics', listing('all [topics](topics.md), with their retention and size', ListedTopic), (request) =>
-      listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),
+    route(
+      'GET',
+      'topics',
+      listing('all [topics](../guides/topics.md), with their retention and size', ListedTopic),
+      (request) => listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),
     ),
     route('GET', 'topics/:vhost', listing('topics of a virtual host', ListedTopic), (request, { vhost }) =>
       listed(request, [context.admin.vhost(vhost)]),

@@ -38,7 +38,7 @@ export function backupRoutes(context: Context): Route[] {
       'PUT',
       'backups/:backup',
       {
-        about: 'begins a [backup](backup.md), or keeps its cuts for `backup.idle.seconds` more',
+        about: 'begins a [backup](../operations/backup.md), or keeps its cuts for `backup.idle.seconds` more',
         names,
         answers: { 200: BackupSource },
       },

@@ -86,7 +86,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'GET',
       'restore',
       {
-        about: 'whether the cluster is empty, as a full [restore](backup.md#restore) needs it',
+        about: 'whether the cluster is empty, as a full [restore](../operations/backup.md#restore) needs it',
         query: { vhost: onlyVhost },
         answers: { 200: RestoreSite },
       },

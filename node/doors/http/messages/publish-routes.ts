@@ -71,7 +71,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
       'queues/:vhost/:queue/messages',
       {
         about:
-          '[publishes](http-messages.md#publish) the body as a message; with `?batch=true` it is the route `batch`',
+          '[publishes](../protocols/http.md#publish) the body as a message; with `?batch=true` it is the route `batch`',
         query: { batch: f.queryFlag },
         headers: { ...publishHeaders, ...traceHeaders },
         content: { 'application/octet-stream': null },

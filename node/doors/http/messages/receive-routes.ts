@@ -65,7 +65,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       'POST',
       'queues/:vhost/:queue/receive',
       {
-        about: '[leases](http-messages.md#receive) messages',
+        about: '[leases](../protocols/http.md#receive) messages',
         body: receiveBody,
         answers: { 200: Received, 204: null },
         otherType: '*/*',

@@ -29,7 +29,8 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
       'POST',
       'queues/:vhost/:queue/restore',
       {
-        about: 'stores messages of another broker as they were there, in order. For [`warren migrate`](migrate.md)',
+        about:
+          'stores messages of another broker as they were there, in order. For [`warren migrate`](../protocols/migrate-rabbitmq.md)',
         query: {
           batch: f.about(f.shortText, 'names them, so that a repeated request stores nothing twice'),
           series: f.optional(f.about(f.shortText, 'they are numbered in it, and may come again in other batches')),

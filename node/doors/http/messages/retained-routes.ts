@@ -38,7 +38,7 @@ export const retainedRoutes = (context: Context): Route[] => [
     'GET',
     'mqtt-retained/:vhost/import',
     {
-      about: 'returns an imported retained MQTT message. For [`warren migrate`](migrate.md)',
+      about: 'returns an imported retained MQTT message. For [`warren migrate`](../protocols/migrate-rabbitmq.md)',
       query: { topic: f.shortText },
       answers: { 200: ImportedRetained },
     },
@@ -63,7 +63,7 @@ export const retainedRoutes = (context: Context): Route[] => [
     'mqtt-retained/:vhost/import',
     {
       about:
-        'stores a retained MQTT message of another broker, unless a client has retained or deleted one for its topic here. For [`warren migrate`](migrate.md)',
+        'stores a retained MQTT message of another broker, unless a client has retained or deleted one for its topic here. For [`warren migrate`](../protocols/migrate-rabbitmq.md)',
       body: retainedBody,
       answers: { 200: Restored },
     },

@@ -167,7 +167,7 @@ it('has every series of the reference, except those of what Warren does not have
 });
 
 it('has only series that the manual lists', async () => {
-  const page = readFileSync(`${root}node/docs/metrics.md`, 'utf8');
+  const page = readFileSync(`${root}node/docs/reference/metrics.md`, 'utf8');
   const names = [...(await seriesOf()).keys()].map((name) => name.replace(/_(bucket|sum|count)$/, ''));
   expect(names.filter((name) => !page.includes(`\`rabbitmq_${name}\``))).toEqual([]);
 });
