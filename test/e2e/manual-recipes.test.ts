@@ -10,9 +10,8 @@ const cluster = useCluster({ nodes: 1 });
 
 test('a poison message ends in the queue for failures, after all recipes for the queue `work`', async () => {
   const { http } = cluster().nodes[0]!;
-  const page = readFileSync(`${root}node/docs/guides/queues.md`, 'utf8');
-  const recipes = page.slice(page.indexOf('## Poison messages'), page.indexOf('## Dead letters'));
-  const lines = [...recipes.matchAll(/^npx warren (.*)$/gm)].map(([, line]) => line!.replaceAll('"', ''));
+  const page = readFileSync(`${root}node/docs/guides/retries.md`, 'utf8');
+  const lines = [...page.matchAll(/^npx warren (.*)$/gm)].map(([, line]) => line!.replaceAll('"', ''));
   for (const line of [...lines, 'queues declare work'])
     expect(await runLine(line, { WARREN_CLI_HTTP: http }), line).toMatchObject({ code: 0 });
   const ask = async (path: string, body?: object) => {
