@@ -32,7 +32,7 @@ async function follow(page: string, block: number): Promise<void> {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   for (const line of text.replaceAll('\\\n', '').replaceAll('copy.json', join(folder, 'copy.json')).split('\n'))
     await warren(
-      line.replace(/^warren | # .*| --http \S+/g, '').replace(/amqp:\S+/, uri()),
+      line.replace(/^npx warren | # .*| --http \S+/g, '').replace(/amqp:\S+/, uri()),
       line.includes('--http') ? there : here,
     );
 }
