@@ -45,7 +45,7 @@ const needsExchange = (_: ArgumentValue, all: Arguments) =>
 /** A group is in order and has one consumer at a time. These arguments set another order, or one consumer for all messages. */
 function excludesOrders(value: ArgumentValue, all: Arguments): string | null {
   const other = ['x-max-priority', 'x-single-active-consumer'].find((name) => (all[name] ?? false) !== false);
-  return value === true && other !== undefined ? `ordered groups exclude '${other}'` : null;
+  return value === true && other !== undefined ? `it cannot be combined with '${other}'` : null;
 }
 
 /** Which returned messages wait before their next delivery. */
@@ -53,15 +53,15 @@ const retryTypes = ['disabled', 'all', 'failed', 'returned'] as const;
 
 function needsShortest(value: ArgumentValue, all: Arguments): string | null {
   if (value === 'disabled' || all['x-delayed-retry-min'] !== undefined) return null;
-  return 'it needs x-delayed-retry-min, the shortest delay in milliseconds';
+  return 'you must also set x-delayed-retry-min, the delay before the first retry in milliseconds';
 }
 
 function isNotLess(value: ArgumentValue, { 'x-delayed-retry-min': min }: Arguments): string | null {
   const isLess = typeof min === 'number' && typeof value === 'number' && value < min;
-  return isLess ? `it is less than x-delayed-retry-min, ${min}` : null;
+  return isLess ? `it must not be less than x-delayed-retry-min (${min})` : null;
 }
 
-const withoutEffect = 'accepted, without effect: all queues are replicated alike';
+const withoutEffect = 'Accepted for compatibility with RabbitMQ. It has no effect in Warren.';
 
 /** The arguments of queues, in the order in which declarations are checked, and the manual tells them. */
 export const queueArguments = {
@@ -69,67 +69,84 @@ export const queueArguments = {
     value: oneOf(['classic', 'quorum', 'jms', 'stream'], (type) => `"unsupported queue type '${type}'"`),
     of: 'queues and streams',
     about:
-      '`classic` (default), `quorum`, `jms`, or `stream` for a [stream](streams.md). The first three are stored alike. Those of type `quorum` have [priorities](#priorities) by default, and tell consumers [which try it is](#which-try-is-it); those of type `jms` have [priorities and groups](../protocols/jms.md#priorities-and-groups)',
+      '`classic` (default), `quorum`, `jms` or `stream`. The first three types are stored and replicated in the same way. Quorum queues have [priorities](../guides/ordering.md#priorities) by default, and report [delivery counts](../guides/retries.md#find-out-which-attempt-this-is) to consumers. JMS queues have [priorities and groups](../protocols/jms.md#priorities-and-groups). `stream` declares a [stream](../guides/streams.md).',
   },
   'x-message-ttl': {
     value: time,
     policy: 'lower',
-    about: 'milliseconds until a message expires. If the message has an `expiration`, the shorter time counts',
+    about:
+      'The [time to live](../guides/expiry.md#set-a-time-to-live) of each message, in milliseconds. If a message also has an `expiration`, the shorter time applies.',
   },
   'x-expires': {
     value: positiveTime,
     policy: 'lower',
-    about: 'milliseconds without consumers and `basic.get` until the queue is deleted',
+    about:
+      'Warren [deletes the queue](../guides/expiry.md#queues-that-delete-themselves) after this many milliseconds without a consumer or a `basic.get`.',
   },
-  'x-max-length': { value: count, policy: 'lower', about: 'how many messages may be ready or delayed' },
+  'x-max-length': {
+    value: count,
+    policy: 'lower',
+    about: 'The maximum number of ready and delayed messages.',
+  },
   'x-max-length-bytes': {
     value: count,
     of: 'queues and streams',
     policy: 'lower',
     about:
-      'the same for the bytes of their bodies. A stream removes its oldest records, and [a policy replaces](topics.md#retention-how-long-records-stay) its declared value',
+      'The maximum total body size of the ready and delayed messages, in bytes. A stream removes its oldest records at this size. For a stream, [a policy overrides](../guides/topics.md#retention-how-long-records-stay) the declared value.',
   },
   'x-max-age': {
     value: age,
     of: 'streams',
     policy: 'policy',
-    about: 'how long a stream keeps its records: a number and Y, M, D, h, m or s, such as `7D`',
+    about:
+      'How long a stream keeps its records: a number followed by Y, M, D, h, m or s, such as `7D`. For streams only.',
   },
   'x-overflow': {
     value: oneOf(['drop-head', 'reject-publish', 'reject-publish-dlx'], () => 'invalid_overflow'),
     policy: 'by type',
     about:
-      'what a full queue does: `drop-head` (default), `reject-publish` (nack), `reject-publish-dlx` (nack and dead letter)',
+      'What a [full queue](../guides/expiry.md#limit-the-length-of-a-queue) does: `drop-head` (default) drops the message at its head, `reject-publish` nacks the new message, and `reject-publish-dlx` nacks and dead-letters the new message.',
   },
-  'x-dead-letter-exchange': { value: text, policy: 'declared', about: 'where [dead letters](#dead-letters) go' },
+  'x-dead-letter-exchange': {
+    value: text,
+    policy: 'declared',
+    about: 'The exchange that receives the [dead letters](../guides/dead-letters.md) from this queue.',
+  },
   'x-dead-letter-routing-key': {
     value: text,
     beside: needsExchange,
     policy: 'declared',
-    about: 'their routing key; without it they keep their own',
+    about: 'The routing key for dead letters. By default, dead letters keep their original routing keys.',
   },
   'x-dead-letter-strategy': {
     value: oneOf(['at-most-once', 'at-least-once'], () => 'invalid_dlx_strategy'),
     policy: 'declared',
-    about: '`at-most-once` (default) or `at-least-once`',
+    about:
+      'What happens when no queue accepts a dead letter: `at-most-once` (default) drops it, and `at-least-once` [keeps it and retries](../guides/dead-letters.md#avoid-losing-dead-letters).',
   },
   'x-delivery-limit': {
     // Negative: no limit.
     value: integer,
     policy: 'lower',
     about:
-      'a message that failed more often becomes a dead letter, or is dropped. Failures: `basic.reject` with requeue, and a consumer that went with the message. A `basic.nack` with requeue is none',
+      'The maximum number of [retries](../guides/retries.md) after failed deliveries. A message that exceeds the limit is dead-lettered or dropped. A delivery fails when the consumer disconnects or sends `basic.reject` with requeue; `basic.nack` with requeue does not count. By default there is no limit.',
   },
-  'x-max-priority': { value: priorities, about: '[priorities](#priorities) from 0 to this one, 255 at most' },
+  'x-max-priority': {
+    value: priorities,
+    about: 'Enables [priorities](../guides/ordering.md#priorities) from 0 to this value, which can be up to 255.',
+  },
   'x-single-active-consumer': {
     value: flag,
-    about: '`true`: one consumer gets all messages, in order; the next one takes over when it goes',
+    about:
+      'If `true`, one consumer receives all messages in order. When that consumer leaves, the next consumer takes over.',
   },
   'x-message-groups': {
     value: flag,
     beside: excludesOrders,
     since: 'workFeatures',
-    about: '`true`: messages with the same header `x-group-id` are processed [in order](#ordered-groups)',
+    about:
+      'If `true`, messages with the same `x-group-id` header are delivered [in order](../guides/ordering.md#keep-order-per-key-with-ordered-groups), to one consumer at a time.',
   },
   'x-delayed-retry-type': {
     value: oneOf(retryTypes, () => `it must be one of ${retryTypes.join(', ')}`),
@@ -137,31 +154,36 @@ export const queueArguments = {
     since: 'workFeatures',
     policy: 'policy',
     about:
-      'which returned messages [wait](#delayed-retries) before their next delivery: `failed` (`basic.reject` with requeue, or a consumer that went), `returned` (`basic.nack` with requeue), `all`, or `disabled` (default)',
+      'Which requeued messages [wait](../guides/retries.md#choose-the-delays) before their next delivery: `failed` (after `basic.reject` or a disconnect), `returned` (after `basic.nack`), `all`, or `disabled` (default).',
   },
-  'x-delayed-retry-min': { value: positiveTime, policy: 'lower', about: 'milliseconds before the first retry' },
+  'x-delayed-retry-min': {
+    value: positiveTime,
+    policy: 'lower',
+    about: 'The delay before the first retry, in milliseconds.',
+  },
   'x-delayed-retry-max': {
     value: positiveTime,
     beside: isNotLess,
     policy: 'lower',
-    about: 'the longest delay in milliseconds',
+    about: 'The maximum delay before a retry, in milliseconds.',
   },
   'x-delayed-retry-multiplier': {
     value: positiveTime,
     policy: 'policy',
-    about: 'each further return multiplies the delay by this number: 2 doubles it',
+    about: 'The integer factor by which the delay grows after each retry. For example, 2 doubles the delay.',
   },
   'x-deduplication-window': {
     value: positiveTime,
     of: 'queues and streams',
-    about: 'milliseconds for which the [id of a message](#deduplication) counts; five minutes by default',
+    about:
+      'How long the queue or stream remembers a [deduplication ID](../guides/deduplication.md), in milliseconds. The default is five minutes.',
   },
   'x-consumer-timeout': {
     value: count,
     of: 'queues and streams',
     policy: 'lower',
     about:
-      'milliseconds that a consumer may keep a message; then the message returns. Readers of streams may take any time',
+      'The maximum time that a consumer may keep a message unacked, in milliseconds. After this time, Warren requeues the message. The timeout does not apply to stream consumers.',
   },
   'x-queue-mode': {
     value: oneOf(['default', 'lazy'], (mode) => `"unsupported queue mode '${mode}'"`),
@@ -172,7 +194,8 @@ export const queueArguments = {
   'x-stream-filter-size-bytes': {
     value: size,
     of: 'streams',
-    about: 'accepted, without effect: filters look at each record',
+    about:
+      'Accepted for compatibility with RabbitMQ. It has no effect, because Warren applies stream filters to each record.',
   },
 } as const satisfies Readonly<Record<string, QueueArgument>>;
 export type QueueArgumentName = keyof typeof queueArguments;

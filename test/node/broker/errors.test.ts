@@ -197,8 +197,8 @@ const cases: readonly Case[] = [
   argument('x-dead-letter-routing-key', 'key', 'routing_key_but_no_dlx_defined'),
   argument('x-single-active-consumer', 'yes', '{unacceptable_type,longstr}'),
   argument('x-message-groups', 'yes', '{unacceptable_type,longstr}'),
-  argument('x-message-groups', true, "ordered groups exclude 'x-max-priority'", { 'x-max-priority': 3 }),
-  argument('x-message-groups', true, "ordered groups exclude 'x-single-active-consumer'", {
+  argument('x-message-groups', true, "it cannot be combined with 'x-max-priority'", { 'x-max-priority': 3 }),
+  argument('x-message-groups', true, "it cannot be combined with 'x-single-active-consumer'", {
     'x-single-active-consumer': true,
   }),
   argument('x-queue-type', 'odd', '"unsupported queue type \'odd\'"'),

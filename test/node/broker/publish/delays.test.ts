@@ -197,12 +197,12 @@ test.each<[what: string, wanted: Method, text: RegExp]>([
   [
     'a delay of retries without its length',
     declareQueue('q', { 'x-delayed-retry-type': 'all' }),
-    /needs x-delayed-retry-min/,
+    /must also set x-delayed-retry-min/,
   ],
   [
     'a longest delay below the shortest',
     declareQueue('q', { 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 5, 'x-delayed-retry-max': 4 }),
-    /less than x-delayed-retry-min, 5/,
+    /must not be less than x-delayed-retry-min \(5\)/,
   ],
   [
     'a queue that exists and delays otherwise',
