@@ -16,18 +16,18 @@ import { jarsOf } from '../interop/redis-clients.ts';
 const differences: readonly (readonly [page: string, row: string, pattern: RegExp])[] = [
   [
     'stomp',
-    'a name without a prefix or routing type',
+    'A name without a prefix or routing type',
     /^from stomp (N to \w+ N .*: 1|(\/topic\/|topic:\/\/)N to \w+ N .*: 0) delivered, 2 delivered$/,
   ],
-  ['amqp10', 'a name without a prefix or capability', /^from amqp N to \w+ N \.result: 1 delivered, 2 delivered$/],
+  ['amqp10', 'A name without a prefix or capability', /^from amqp N to \w+ N \.result: 1 delivered, 2 delivered$/],
   [
     'stomp',
-    'one name without a prefix for a queue and a topic',
+    'The same unprefixed name for a queue and a topic',
     /^from (stomp N MULTICAST to \w+ N|\w+ N to stomp N MULTICAST) \.result: send rejected, /,
   ],
   [
     'amqp10',
-    'a send to a topic by its name alone',
+    'Sending to a topic without a prefix or capability',
     /^from amqp (topic:\/\/N|N topic) to \w+ N \.result: send rejected, /,
   ],
   [
@@ -37,10 +37,14 @@ const differences: readonly (readonly [page: string, row: string, pattern: RegEx
   ],
   ['amqp10', '`address::queue`, and wildcards for queues', /^from amqp queue:\/\/N\.# .*: subscription rejected, /],
   ['stomp', '`MULTICAST` with `/queue/`', /^from stomp \/queue\/N MULTICAST .*: subscription rejected, /],
-  ['stomp', 'the header that shows the group', /\.groupHeader: JMSXGroupID, _AMQ_GROUP_ID$/],
-  ['stomp', 'a message without an expiry or a priority', /\.(expires: absent, 0|priority: absent, 4)$/],
-  ['stomp', 'a JMS text in STOMP 1.2', /^text (from amqp to stomp|through Qpid JMS .*) \.isText: true, false$/],
-  ['amqp10', 'a text from STOMP', /^text from stomp to amqp \.section: data, string$/],
+  ['stomp', 'The group header in MESSAGE', /\.groupHeader: JMSXGroupID, _AMQ_GROUP_ID$/],
+  ['stomp', 'A message without an expiry or a priority', /\.(expires: absent, 0|priority: absent, 4)$/],
+  [
+    'stomp',
+    'A JMS `TextMessage` in STOMP 1.2',
+    /^text (from amqp to stomp|through Qpid JMS .*) \.isText: true, false$/,
+  ],
+  ['amqp10', 'A text message from STOMP', /^text from stomp to amqp \.section: data, string$/],
   ['stomp', 'ACK and NACK in a transaction', /^N?ACK with \S+ and (ABORT|no end) \.left: 1234, /],
   ['stomp', 'NACK without `requeue`', /^NACK with \S+( and COMMIT)? \.left: 1234, /],
 ];
@@ -71,7 +75,7 @@ describe.skipIf(hasNoArtemis)('Warren', async () => {
 });
 
 test('each difference from Artemis is a row of the manual', () => {
-  const textOf = (page: string) => readFileSync(source(`../../node/docs/${page}.md`), 'utf8');
+  const textOf = (page: string) => readFileSync(source(`../../node/docs/protocols/${page}.md`), 'utf8');
   expect(differences.filter(([page, row]) => !textOf(page).includes(`\n| ${row} |`))).toEqual([]);
 });
 

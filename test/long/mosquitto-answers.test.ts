@@ -15,7 +15,7 @@ import { cacheFolder } from '../interop/programs.ts';
 const program = join(cacheFolder, 'mosquitto/sbin/mosquitto');
 const differences: readonly Difference[] = [
   [
-    'a retained QoS 2 message for a new subscription of a persistent session',
+    'A retained QoS 2 message for a new subscription of a persistent session',
     (line) => line.replace(' q2 retain', ' q1 retain'),
   ],
 ];

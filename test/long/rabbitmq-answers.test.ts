@@ -11,7 +11,7 @@ import { RabbitCluster } from '../interop/rabbitmq-nodes.ts';
 
 const server = join(cacheFolder, 'rabbitmq/bin/rabbitmq-server');
 const differences: readonly Difference[] = [
-  ['the subscription identifier of a retained message', (line) => line.replace(/ retain ids=[0-9,]*/, ' retain')],
+  ['The subscription identifier of a retained message', (line) => line.replace(/ retain ids=[0-9,]*/, ' retain')],
 ];
 
 describe.skipIf(!existsSync(server))('Warren', async () => {
