@@ -47,7 +47,7 @@ describe.skipIf(isAbsent || !isLong)('MirrorMaker 2', () => {
     const catchUp = () => expect.poll(compare, patiently).toEqual(['caught up']);
     const warren = await connect(clientOf(nodes, { sasl: { mechanism: 'plain', ...administrator } }).admin());
 
-    await page.run('1. Make a login');
+    await page.run('1. Create a user');
     let stopMirror = page.startMirror();
     await catchUp();
     await page.run('3. Check the retention');

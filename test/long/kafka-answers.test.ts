@@ -26,94 +26,85 @@ import { GroupMember } from '../support/group-member.ts';
 const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ['Produce before version 3', /^Produce [012] .*: an answer, disconnected$/],
   ['Produce without topics, up to version 7', /^Produce 7 \(no topics\) \.responses: 1 entries, 0 entries$/],
-  ['the first offset in the answer to Produce', /^Produce .*\.logStartOffset: -1, 0$/],
-  ['a record whose time is more than an hour ahead', /^Produce .*\(a day ahead\) .*\.errorCode: 0, 32$/],
-  ['several wrong records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],
-  ['fetch sessions', /^Fetch .*\(new session\) \.sessionId: 0, /],
-  ['a request with a later leader epoch', /^Fetch .*\(later epoch\) .*\.errorCode: 0, 75$/],
+  ['Log start offset in a Produce response', /^Produce .*\.logStartOffset: -1, 0$/],
+  ['Timestamp more than an hour ahead', /^Produce .*\(a day ahead\) .*\.errorCode: 0, 32$/],
+  ['Several invalid records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],
+  ['Fetch sessions', /^Fetch .*\(new session\) \.sessionId: 0, /],
+  ['Request with a newer leader epoch', /^Fetch .*\(later epoch\) .*\.errorCode: 0, 75$/],
+  ['Member commits to a missing group', /^(Txn)?OffsetCommit .*unknown group\) .*\.errorCode: 25, (22|69)$/],
+  ['Commit with an empty group ID', /^OffsetCommit .*\(empty group id\) .*\.errorCode: 24, 69$/],
+  ['Sole member rejoins with another protocol type', /^JoinGroup .*\(other type\) \.errorCode: 0, 23$/],
+  ['Consumer without partitions', /^SyncGroup .*\.assignment: 0{20}, $/],
   [
-    "a member's commit to a group that does not exist",
-    /^(Txn)?OffsetCommit .*unknown group\) .*\.errorCode: 25, (22|69)$/,
-  ],
-  [
-    'a commit with an empty group id; with an offset of 2^53 or more',
-    /^OffsetCommit .*\(empty group id\) .*\.errorCode: 24, 69$/,
-  ],
-  ['the only member of a group joins with another protocol type', /^JoinGroup .*\(other type\) \.errorCode: 0, 23$/],
-  ['a consumer that was assigned nothing', /^SyncGroup .*\.assignment: 0{20}, $/],
-  [
-    'authorized operations',
+    'Authorized operations',
     /^((DescribeGroups|ConsumerGroupDescribe) .*\.authorizedOperations: 328, 3400|DescribeCluster .*\.clusterAuthorizedOperations: 5376, 8096)$/,
   ],
-  ['the id after a trial of CreateTopics', /^CreateTopics .*\(trial\) \.topics\.topicId: undefined, OTHER_ID$/],
-  ['a setting without a value in CreateTopics', /^CreateTopics .*\(setting without a value\) .*\.errorCode: 0, 40$/],
+  ['Topic ID from a validate-only CreateTopics', /^CreateTopics .*\(trial\) \.topics\.topicId: undefined, OTHER_ID$/],
+  ['Null setting in CreateTopics', /^CreateTopics .*\(setting without a value\) .*\.errorCode: 0, 40$/],
   [
-    'the settings that a topic shows',
+    'Default topic settings',
     /^CreateTopics .*\.configs\.((flush\.(messages|ms)|max\.message\.bytes|message\.timestamp\.after\.max\.ms|segment\.(index\.)?bytes)\.value|(min\.insync\.replicas|segment\.index\.bytes)\.configSource): /,
   ],
   [
-    'settings that Kafka 4 has removed',
+    'Settings removed in Kafka 4',
     /\.configs\.message\.(downconversion\.enable|format\.version|timestamp\.difference\.max\.ms): an answer, undefined$/,
   ],
-  ['sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(partitionSize: \d+|totalBytes: -1|usableBytes: -1), \d+$/],
-  ['InitProducerId while a transaction is open', /^InitProducerId 5 \((added|open).*\.errorCode: (0|90), 51$/],
+  ['Sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(partitionSize: \d+|totalBytes: -1|usableBytes: -1), \d+$/],
+  ['InitProducerId during an open transaction', /^InitProducerId 5 \((added|open).*\.errorCode: (0|90), 51$/],
   [
-    'a transaction that has timed out',
+    'Timed-out transaction',
     /\(expired.*\.producerEpoch: (0, 1|1, 2)$|^EndTxn 5 \(expired, commit\) \.errorCode: 90, 48$/,
   ],
   ['AddPartitionsToTxn without partitions', /\(new, no topics\) \.stateAfter: Empty, Ongoing$/],
   [
-    'a partition that a transaction has added and not written to',
+    'Partition added but never written',
     /\(expired\) .*\.((highWatermark|lastStableOffset): 3, 4|records: 1 entries, 2 entries|activeProducers: 0 entries, 1 entries)$/,
   ],
-  [
-    'the time in the answer to a repeated batch, with `CreateTime`',
-    /^Produce .*, repeat\) .*\.logAppendTimeMs: -1, 1000$/,
-  ],
-  ['DeleteGroups while a transaction has offsets of the group', /^DeleteGroups 2 \(open\) .*\.errorCode: 68, 0$/],
+  ['Timestamp returned for a duplicate batch', /^Produce .*, repeat\) .*\.logAppendTimeMs: -1, 1000$/],
+  ['DeleteGroups with pending transactional offsets', /^DeleteGroups 2 \(open\) .*\.errorCode: 68, 0$/],
   ['DescribeProducers', /^DescribeProducers .*\.(coordinatorEpoch: -1, 0|lastTimestamp: NOW, 1000)$/],
   [
-    "the marker of a fenced producer's transaction",
+    "Epoch in a fenced producer's marker",
     /^(Fetch|DescribeProducers) \d+ \(fenced\) .*\.((producerEpoch|epoch): 0, 1|lastSequence: 1, -1)$/,
   ],
   ['DescribeTransactions', /^DescribeTransactions .*\.(topics: 1 entries, 2 entries|transactionStartTimeMs: -1, NOW)$/],
   [
-    'ListTransactions with a duration',
+    'ListTransactions with a duration filter',
     /^ListTransactions 1 \((new|committed), (an hour|any time)\) .*: 0 entries, 1 entries$/,
   ],
   [
-    'a first batch whose sequence is not 0, by Produce 12 after AddPartitionsToTxn',
+    'First Produce 12 batch with a nonzero sequence after AddPartitionsToTxn',
     /^Produce 12 \(added, gap\) .*\.errorCode: 0, 45$/,
   ],
   [
-    'a consumer joins a group whose members have the other `group.protocol`',
+    'Consumer joins with a different `group.protocol`',
     /^(ConsumerGroupHeartbeat 1 \(|JoinGroup \d \(group alone, )newcomer\) \.(errorCode: 0, 79|memberEpoch: 1|generationId: 0|leader:|assignment.topicPartitions: 0|groupAfter.members: 1)|^ConsumerGroupHeartbeat \d \(ordinary\) \.errorCode: 0, 69$/,
   ],
   ['DescribeGroups 6 for a missing group', /^DescribeGroups 6 \(unknown group\) .*\.errorCode: 0, 69$/],
   [
-    'ConsumerGroupHeartbeat of a member whose group is missing or classic',
+    'ConsumerGroupHeartbeat for a missing or classic group',
     /^ConsumerGroupHeartbeat \d \((group unused, (brief|leave)|.*unknown group)\) \.errorCode: (25|110), 69$/,
   ],
-  ['the interval of ConsumerGroupHeartbeat', /\.heartbeatIntervalMs: [13]000, 5000$/],
+  ['ConsumerGroupHeartbeat interval', /\.heartbeatIntervalMs: [13]000, 5000$/],
   [
-    'the target assignment of a group',
+    'Target assignment',
     /^(LeaveGroup .*|.*, leave)\) \.groupAfter\.(groupState: Reconciling, Assigning|assignmentEpoch: 4, 3|members\.targetAssignment\..*: 2 entries, 1 entries)$/,
   ],
   [
-    'a member joins again by ConsumerGroupHeartbeat under its id',
+    'Member rejoins a KIP-848 group with its member ID',
     /\(group (alone, instance joins\) \.errorCode: 42, 0|static, instance joins\) \.errorCode: 0, 111|pattern, join\) .*\.subscribedTopicRegex: , .+)$/,
   ],
   [
-    'the numbers of epochs and generations',
+    'Group epochs and generations',
     /\(group unused, (no topics|empty pattern)\) .*Epoch: 2, 1$|^JoinGroup 3 \(group left, .*\.generationId: 4, 1$/,
   ],
   ['OffsetCommit before version 9 with `group.protocol=consumer`', /^OffsetCommit [28] \(group .*\.errorCode: 0, 35$/],
   [
-    'OffsetFetch with an unknown member; with a wrong epoch',
+    'OffsetFetch with an unknown member or wrong epoch',
     /^OffsetFetch 9 \(group shared, (unknown member|epoch 2)\) \.groups\.errorCode: 0, (25|113)$/,
   ],
   [
-    'TxnOffsetCommit 5 with unknown partitions only',
+    'TxnOffsetCommit 5 with only unknown partitions',
     /^TxnOffsetCommit 5 .*unknown (topic|partition)\) \.stateAfter: Ongoing, Empty$/,
   ],
 ];
@@ -169,7 +160,7 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
 );
 
 test('each difference from Kafka is a row of the manual', () => {
-  const page = readFileSync(source('../../node/docs/protocols/kafka.md'), 'utf8');
+  const page = readFileSync(source('../../node/docs/reference/kafka-compatibility.md'), 'utf8');
   expect(differences.filter(([row]) => !page.includes(`\n| ${row} |`))).toEqual([]);
 });
 
