@@ -1,18 +1,23 @@
-# Three nodes in three containers, each queue on all of them. AMQP on this machine's ports 5672 to 5674 as guest, guest; HTTP on 15672 to 15674;
-# Kafka's clients on 9092 to 9094, and in containers of this file at node1:9092; MQTT on 1883 to 1885, STOMP on 61613 to 61615, and both by
-# WebSocket at /ws of the HTTP ports; Redis's clients on 16379 to 16381.
+# A three-node Warren cluster for development. Log in as guest with the password guest.
 #
-#   docker compose up                                   the three nodes; --build after a change of the sources
-#   docker compose --profile monitoring up              also Prometheus on 9090, and Grafana on 3000 with its dashboards
-#   docker compose --env-file chaos/compose.env up      also Toxiproxy, its API on 8474, between the nodes and before them (AMQP on 5682 to 5684):
-#   npm run chaos -- --target compose                   what that is for. (--profile chaos alone leaves the links between nodes as they are.)
+#   AMQP    5672-5674        HTTP    15672-15674 (MQTT and STOMP over WebSocket at /ws)
+#   Kafka   9092-9094        (other containers in this file use node1:9092)
+#   MQTT    1883-1885        STOMP   61613-61615        Redis   16379-16381
 #
-# `down` takes the same words before it as `up` did.
+#   docker compose up                                   start the nodes; add --build after changing the source code
+#   docker compose --profile monitoring up              also start Prometheus (port 9090) and Grafana (port 3000)
+#   docker compose --env-file chaos/compose.env up      also route traffic through Toxiproxy (API on 8474, AMQP on 5682-5684)
+#   npm run chaos -- --target compose                   inject faults through Toxiproxy
 #
-# For development: secret and password are known to everybody, and ports are published on this machine's loopback only. For anything else set
-# WARREN_CLUSTER_SECRET, WARREN_DEFAULT_USER and WARREN_DEFAULT_PASSWORD, in the environment or a file .env, the secret to the same at every
-# start; the user is made when the cluster is new. Other settings reach the nodes in the same way: WARREN_LOG_LEVEL=debug. Messages are in the volumes: `docker compose down` keeps them, `down -v` deletes them.
-# Ports that are taken here are changed in the same way: NODE1_AMQP_PORT=5772, NODE1_KAFKA_PORT=9192 and so on.
+# `--profile chaos` alone starts Toxiproxy, but does not route the traffic between nodes through it.
+# Pass the same options to `docker compose down` as to `up`. Messages are stored in volumes, which `down` keeps and `down -v` deletes.
+#
+# The default secret and password are public, so the ports are published on loopback only. For any other use, set WARREN_CLUSTER_SECRET,
+# WARREN_DEFAULT_USER and WARREN_DEFAULT_PASSWORD in the environment or in a .env file. Use the same secret at every start.
+# The user is created only when the cluster first forms.
+#
+# Set other settings in the same way, for example WARREN_LOG_LEVEL=debug.
+# If a port is already in use, choose another with NODE1_AMQP_PORT=5772, NODE1_KAFKA_PORT=9192 and so on.
 
 x-node: &node
   image: ${NODE_IMAGE:-warren:local}
@@ -20,7 +25,7 @@ x-node: &node
   env_file: node/compose.env
   init: true
   restart: unless-stopped
-  # A node takes ten seconds for a clean stop at most.
+  # A clean shutdown takes up to ten seconds.
   stop_grace_period: 15s
   read_only: true
   cap_drop: [ALL]
@@ -31,8 +36,8 @@ x-environment: &environment
   WARREN_CLUSTER_SECRET: ${WARREN_CLUSTER_SECRET:-development-only-secret}
   WARREN_DEFAULT_USER: ${WARREN_DEFAULT_USER:-guest}
   WARREN_DEFAULT_PASSWORD: ${WARREN_DEFAULT_PASSWORD:-guest}
-  # "guest" too may come from outside its container, since the ports are published to nobody but this machine. While its password is
-  # "guest", so may clients of Kafka, MQTT, STOMP and Redis without a login.
+  # Allow "guest" to connect from outside the container, because the ports are published on loopback only. While the password is
+  # "guest", Kafka, MQTT, STOMP and Redis clients can also connect without credentials.
   WARREN_LOOPBACK_USERS: ""
   # For the Prometheus container. This port needs no login, so it is not published.
   WARREN_PROMETHEUS_PORT: ${WARREN_PROMETHEUS_PORT:-15692}
@@ -40,7 +45,7 @@ x-environment: &environment
   WARREN_STOMP_PORT: "61613"
   WARREN_REDIS_PORT: "6379"
   WARREN_WEBSOCKET_HTTP_PROTOCOLS: ${WARREN_WEBSOCKET_HTTP_PROTOCOLS-mqtt,stomp}
-  # Any web page in a browser of this machine can reach the ports: only those of WARREN_WEBSOCKET_ORIGINS may be "guest".
+  # Any web page open in a local browser can reach the ports. Other sites can log in as "guest" only if WARREN_WEBSOCKET_ORIGINS lists them.
   WARREN_WEBSOCKET_LOCAL_USERS: ${WARREN_WEBSOCKET_LOCAL_USERS-guest}
   WARREN_LOG_FORMAT: ${WARREN_LOG_FORMAT:-pretty}
 
@@ -60,7 +65,7 @@ services:
       - "127.0.0.1:${NODE1_MQTT_PORT:-1883}:1883"
       - "127.0.0.1:${NODE1_STOMP_PORT:-61613}:61613"
       - "127.0.0.1:${NODE1_REDIS_PORT:-16379}:6379"
-      # Clients on this machine come by a port of their own, and are told addresses that they can reach.
+      # Kafka clients on the host use a separate listener, which advertises localhost addresses.
       - "127.0.0.1:${NODE1_KAFKA_PORT:-9092}:9192"
   node2:
     <<: *node
@@ -95,7 +100,7 @@ services:
       - "127.0.0.1:${NODE3_REDIS_PORT:-16381}:6379"
       - "127.0.0.1:${NODE3_KAFKA_PORT:-9094}:9192"
 
-  # Proxies client-1 to client-3, and link-1-2 (what node 1 sends to node 2) to link-3-2.
+  # Runs one proxy per node for clients (client-1 to client-3), and one per direction between nodes (link-1-2 is from node 1 to node 2).
   toxiproxy:
     profiles: [chaos]
     image: ghcr.io/shopify/toxiproxy:2.13.0
@@ -121,14 +126,14 @@ services:
     profiles: [monitoring]
     image: grafana/grafana:12.1.1
     restart: unless-stopped
-    # Whoever can reach the port may look; changes take the user "admin".
+    # Viewing needs no login. Changes require the user "admin".
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:-admin}
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
     volumes:
-      # Each by itself: what else its image expects in that folder stays there.
+      # Mounted separately, so that the image's other provisioning directories remain visible.
       - ./node/monitoring/grafana/datasources:/etc/grafana/provisioning/datasources:ro
       - ./node/monitoring/grafana/dashboards:/etc/grafana/provisioning/dashboards:ro
       - grafana:/var/lib/grafana

@@ -1,6 +1,6 @@
-# KEDA gives the Deployment `worker` one pod for every 50 messages of the queue `orders`, by its scaler for RabbitMQ.
+# Scales the Deployment `worker` to one pod per 50 messages in the queue `orders`, using KEDA's RabbitMQ scaler.
 #
-# The user needs the tag `monitoring`. KEDA runs in another namespace, so the address names that of Warren:
+# The user `keda` needs the tag `monitoring`. KEDA runs in another namespace, so the URL must include Warren's namespace:
 #
 #   kubectl create secret generic warren-keda --from-literal=host=http://keda:PASSWORD@warren.NAMESPACE.svc:15672/
 #   kubectl apply -f keda.yaml
@@ -24,7 +24,7 @@ spec:
     - type: rabbitmq
       authenticationRef: { name: warren }
       metadata:
-        # By HTTP the count includes unacknowledged messages, so workers that are busy are not stopped.
+        # Over HTTP the count includes unacknowledged messages, so KEDA does not stop busy workers.
         protocol: http
         vhostName: /
         queueName: orders

@@ -1,14 +1,14 @@
-# Three nodes of Warren on Kubernetes, each with a disk of its own. The Helm chart in chart/ has these defaults, and more options.
+# A three-node Warren cluster with one volume per node. The Helm chart in chart/ has the same defaults and more options.
 #
-#   docker build -f node/Dockerfile -t REGISTRY/warren:0.4.0 . && docker push REGISTRY/warren:0.4.0      then put that name below, at `image`
+#   docker build -f node/Dockerfile -t REGISTRY/warren:0.4.0 . && docker push REGISTRY/warren:0.4.0      (then set `image` below to this name)
 #   kubectl create secret generic warren --from-literal=cluster-secret=$(openssl rand -hex 24) \
 #     --from-literal=user=admin --from-literal=password=$(openssl rand -hex 12)
 #   kubectl apply -f warren.yaml
 #
-# Clients connect to amqp://warren:5672, those of Kafka to warren:9092, browsers and tools to http://warren:15672.
-# A change of this file, or of the image, replaces one node after the other, and waits until each has its data.
+# AMQP clients connect to amqp://warren:5672, Kafka clients to warren:9092, and browsers and tools to http://warren:15672.
+# When you change this file or the image, Kubernetes replaces one node at a time, and waits until each node has caught up.
 
-# The names by which the nodes find each other: warren-0.warren-nodes and so on. They stay when a pod moves, and exist before it is ready.
+# Provides the DNS names that nodes use to reach each other, such as warren-0.warren-nodes. The names are stable, and resolve before a pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,7 +22,7 @@ spec:
   ports:
     - { name: peers, port: 25672 }
 ---
-# For clients: any node serves every queue.
+# The Service for clients. Every node serves every queue.
 apiVersion: v1
 kind: Service
 metadata:
@@ -36,7 +36,7 @@ spec:
     - { name: kafka, port: 9092 }
     - { name: http, port: 15672 }
 ---
-# Maintenance of machines stops one node at a time. With one of three nodes away, two are a majority.
+# Machine maintenance may stop only one node at a time, so that the other two nodes keep a quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -55,11 +55,11 @@ metadata:
     app.kubernetes.io/name: warren
 spec:
   serviceName: warren-nodes
-  # Fixed when the cluster is new, together with WARREN_CLUSTER_NODES.
+  # Must match WARREN_CLUSTER_NODES. Neither can be changed after the first start.
   replicas: 3
-  # A new cluster forms when all its nodes are there, so none may wait for the one before it.
+  # A new cluster forms only when all its nodes are running, so the pods must start in parallel.
   podManagementPolicy: Parallel
-  # A restarted node leads queues again after three seconds. Only then the next one may stop.
+  # A restarted node becomes a leader again after three seconds. The next node must not stop before that.
   minReadySeconds: 10
   selector:
     matchLabels: *labels
@@ -67,20 +67,20 @@ spec:
     metadata:
       labels: *labels
     spec:
-      # The node waits until the others serve clients (`preStop`), hands over what it leads (10 seconds at most), and closes its files. So an update while
-      # another node is down waits for that one, for ten minutes at most.
+      # A stopping node waits until the other nodes are ready (`preStop`), hands over its leadership (up to 10 seconds), and closes its files.
+      # If another node is down, an update therefore waits up to ten minutes for that node.
       terminationGracePeriodSeconds: 600
-      # A service whose name begins with "warren" would set variables that look like settings.
+      # Otherwise, a Service whose name starts with "warren" would add WARREN_* variables that look like settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Two nodes on one machine are lost together. To try this on a single machine, write ScheduleAnyway.
+      # Two nodes on one machine would fail together. To test on a single machine, use ScheduleAnyway.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: *labels
-        # Nodes in three zones outlast the loss of one.
+        # A cluster that spans three zones survives the loss of one zone.
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -90,7 +90,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 1000
         runAsGroup: 1000
-        # The disk belongs to the node's user.
+        # Makes the volume writable for the user that runs the node.
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
@@ -100,19 +100,19 @@ spec:
           env:
             - name: WARREN_NODE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Kubernetes 1.35 and later copy this label from the machine to the pod. Before that it is empty, and the nodes have no zones.
+            # Kubernetes 1.35 and later copy this label from the machine to the pod. In earlier versions, the nodes have no zone.
             - name: WARREN_NODE_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             - name: WARREN_CLUSTER_NODES
               value: 1=warren-0@warren-0.warren-nodes:25672,2=warren-1@warren-1.warren-nodes:25672,3=warren-2@warren-2.warren-nodes:25672
-            # Kafka's clients are told this address of each node. The whole name works in every namespace.
+            # Each node advertises WARREN_KAFKA_ADDRESS to Kafka clients. The name includes the namespace, so it resolves from any namespace.
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: WARREN_KAFKA_ADDRESS
               value: $(WARREN_NODE_NAME).warren-nodes.$(POD_NAMESPACE).svc:9092
             - name: WARREN_CLUSTER_SECRET
               valueFrom: { secretKeyRef: { name: warren, key: cluster-secret } }
-            # The first user, made when the cluster is new.
+            # The first user, created when the cluster first forms.
             - name: WARREN_DEFAULT_USER
               valueFrom: { secretKeyRef: { name: warren, key: user } }
             - name: WARREN_DEFAULT_PASSWORD
@@ -122,13 +122,13 @@ spec:
             - { name: kafka, containerPort: 9092 }
             - { name: http, containerPort: 15672 }
             - { name: peers, containerPort: 25672 }
-          # Ready: clients can come here, and the next node of an upgrade may stop. A lost majority does not count, or no node would be left for clients.
+          # A ready node accepts clients, and lets a rolling update continue. A lost quorum does not fail this probe, or clients could reach no node.
           readinessProbe:
             httpGet: { path: /health/ready, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
-          # Restarts a process that answers nothing for a minute, and no node for want of a majority or for a full disk.
+          # Restarts a process that has not responded for a minute. A lost quorum or a full disk does not fail this probe.
           livenessProbe:
             httpGet: { path: /health/live, port: http }
             periodSeconds: 10
@@ -145,7 +145,7 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
-  # Stays when the StatefulSet or a pod is deleted. Plan twice the bytes of all waiting messages, and some GiB.
+  # The volumes remain when you delete the StatefulSet or a pod. Allow twice the size of all queued messages, plus a few GiB.
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,45 +1,46 @@
-# The manual is node/docs/operations/kubernetes.md. The chart makes no Secret: each `secret` names one that exists in the namespace.
+# See node/docs/operations/kubernetes.md. The chart creates no Secrets: each `secret` value is the name of an existing Secret in the namespace.
 
-# Name of the Service, and the beginning of all other names. Default: the name of the release. A cluster cannot change it.
+# Name of the Service, and prefix of all other resource names. Default: the release name. It cannot be changed after installation.
 name: ""
 
 image:
-  # Required: where you pushed the image.
+  # Required. The repository to which you pushed the image.
   repository: ""
-  # Default: the chart's version of Warren.
+  # Default: the chart's appVersion.
   tag: ""
-  # Names of Secrets with the login of the registry.
+  # Names of Secrets with registry credentials.
   pullSecrets: []
 
-# Required: has the keys cluster-secret, user and password. The user is the first administrator, made when the cluster is new.
+# Required. A Secret with the keys cluster-secret, user and password. The user is created as an administrator when the cluster first forms.
 secret: ""
 
-# Pods, each with one node. Raise it to add nodes.
+# Number of pods. Each pod runs one node. Raise this value to add nodes.
 nodes: 3
-# The first pods form the cluster, and all others join it. A cluster cannot change this number.
+# Number of pods that form the initial cluster. Further pods join it. This value cannot be changed after installation.
 founders: 3
-# Pods whose nodes have left by `warren cluster leave`. Only these may go when `nodes` is lowered.
+# Pods whose nodes you removed with `warren cluster leave`. Lowering `nodes` can only remove pods that are listed here.
 left: []
-# Pods that join with an empty disk, under a name that no node ever had: { warren-1: { name: warren-1b, replaces: warren-1 } }. Keep each entry.
+# Pods that rejoin with an empty disk. Each needs a node name that was never used before. Keep the entries permanently.
+# Example: { warren-1: { name: warren-1b, replaces: warren-1 } }
 newNodes: {}
 
-# Processes of each node. Give `resources` a core and memory for each.
+# Processes per node. In `resources`, add one core and more memory for each process.
 processes: 1
 resources:
   requests: { cpu: "1", memory: 2Gi }
   limits: { memory: 2Gi }
-# The disk of each node. Plan twice the bytes of all waiting messages, and some GiB.
+# The volume of each node. Allow twice the size of all queued messages, plus a few GiB. See node/docs/operations/sizing.md.
 storage:
   size: 20Gi
-  # Default: the default class of Kubernetes.
+  # Default: the default StorageClass.
   className: ""
 
-# required: a pod waits until it can be placed evenly. preferred: it starts anyway.
+# How to spread the pods. With `required`, a pod stays pending until it can be placed evenly. With `preferred`, it starts anyway.
 spread:
   machines: required
   zones: preferred
 
-# Protocols beside HTTP, each at its usual ports.
+# The protocols to enable, on their standard ports. HTTP is always enabled.
 doors:
   amqp: true
   kafka: true
@@ -50,77 +51,77 @@ doors:
 service:
   type: ClusterIP
   annotations: {}
-  # Port of each machine for Kafka's clients outside of Kubernetes, without TLS. Further processes take the next ports. 0: none.
+  # NodePort for Kafka clients outside Kubernetes, without TLS. Additional processes use the following ports. 0 disables it.
   kafkaNodePort: 0
 
 # TLS for clients.
 tls:
-  # Has the keys tls.crt and tls.key. Opens a port with TLS for each door.
+  # A Secret with the keys tls.crt and tls.key. Setting it opens a TLS port for each enabled protocol.
   secret: ""
-  # The key of that Secret with the authority. Empty: a public authority has signed the certificate.
+  # The key in that Secret that contains the CA certificate. Leave it empty if a public CA signed the certificate.
   caKey: ca.crt
-  # false closes the ports without TLS.
+  # Set to false to close the ports that do not use TLS.
   plain: true
-  # Certificates of clients, signed by that authority: none, optional or required.
+  # Whether clients present certificates signed by that CA: none, optional or required.
   clients: none
 
 # TLS between nodes.
 peerTls:
-  # Has the keys tls.crt, tls.key and ca.crt. The certificate has the name of every node as a DNS name.
+  # A Secret with the keys tls.crt, tls.key and ca.crt. The certificate must list every node name as a DNS name.
   secret: ""
-  # A running cluster takes optional first, and then required.
+  # To enable TLS in a running cluster, upgrade with `optional` first, and then with `required`.
   mode: required
 
 # Encryption at rest.
 encryption:
-  # Has the key `key`, as `openssl rand -hex 32` prints it.
+  # A Secret whose entry `key` contains the encryption key. Generate the key with `openssl rand -hex 32`.
   secret: ""
 
-# Objects for the Prometheus Operator.
+# Resources for the Prometheus Operator.
 monitoring:
   serviceMonitor: false
-  # The alerts of node/monitoring. They need the ServiceMonitor.
+  # Installs the alert rules from node/monitoring. Requires serviceMonitor.
   prometheusRule: false
-  # Labels by which your Prometheus selects both.
+  # Labels that your Prometheus uses to select the ServiceMonitor and the PrometheusRule.
   labels: {}
 
-# A backup runs if it has a target: `s3.url` or `claim`.
+# Scheduled backups. To enable them, set `s3.url` or `claim`.
 backup:
   schedule: "17 2 * * *"
   timeZone: Etc/UTC
   s3:
     # s3://BUCKET/PREFIX
     url: ""
-    # Default: Amazon's.
+    # Default: Amazon S3.
     endpoint: ""
     # virtual or path. Default: virtual for Amazon, and path for other servers.
     addressing: ""
-    # The keys of this Secret become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and if needed AWS_REGION, HTTPS_PROXY and others.
+    # A Secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_REGION, HTTPS_PROXY and others.
     secret: ""
-    # An existing ServiceAccount with an IAM role (IRSA or EKS Pod Identity), instead of access keys. For the node's instance role, write default.
+    # An existing ServiceAccount with an IAM role (IRSA or EKS Pod Identity), instead of access keys. To use the machine's instance role, set `default`.
     serviceAccount: ""
-  # An existing PersistentVolumeClaim. The backups are in the folder that has the name of the Service.
+  # An existing PersistentVolumeClaim. Backups are stored in a directory named after the Service.
   claim: ""
-  # Has the keys user and password of an administrator. Default: `secret`.
+  # A Secret with an administrator's credentials in the keys user and password. Default: the top-level `secret`.
   loginSecret: ""
-  # Has the key `key`, which encrypts the backups.
+  # A Secret whose entry `key` contains the key that encrypts the backups.
   keySecret: ""
-  # true allows backups without a key of a cluster with encrypted disks.
+  # Set to true to allow unencrypted backups of a cluster that uses encryption at rest.
   plain: false
-  # Backups that stay, and an age such as 30d below which all stay.
+  # Number of complete backups to keep.
   keep: 7
-  # In hours or days: 36h, 30d.
+  # Also keep all backups younger than this age, in hours or days: 36h, 30d.
   keepFor: ""
-  # A backup that takes longer is stopped, so that it does not hold up the next one.
+  # A backup that takes longer is stopped, so that it does not block the next backup.
   deadlineSeconds: 72000
   resources:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 512Mi }
 
-# Further settings of all nodes, such as { log.level: debug, audit.bytes.max: 1GiB }. Secrets belong into `env` or `volumes`.
+# Additional settings for all nodes, such as { log.level: debug, audit.bytes.max: 1GiB }. Pass secrets through `env` or `volumes` instead.
 settings: {}
 
-# These are added to the nodes' pods as they are. The backup's pod gets `nodeSelector` and `tolerations` too.
+# These values are added to the Warren pods unchanged. `nodeSelector` and `tolerations` also apply to the backup pod.
 env: []
 volumes: []
 volumeMounts: []
