@@ -1,4 +1,4 @@
-# Searches for new bugs every night, with fresh seeds, and checks that the simulator finds every planted bug.
+# Searches for new bugs every night, with fresh seeds, and checks that the simulator catches every mutant.
 name: Soak
 
 on:

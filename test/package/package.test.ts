@@ -26,7 +26,6 @@ import { freeBasePort } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-/** A new picture of the manual needs `pngquant --nofs`, which saves 60 % of its bytes, and then `zopflipng`. */
 const bytesMax = 7.5 * 2 ** 20;
 // An install asks the registry, and one from a git URL also compiles.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
