@@ -8,7 +8,7 @@ import { fieldsOf, routesOfApi } from '../support/http-routes.ts';
 
 /** Which users may do something, in a word or two. */
 export const whoText = ({ who }: Pick<Access, 'who'>): string =>
-  who === 'anybody' ? who : who === 'user' ? 'any user' : `\`${who}\``;
+  who === 'anybody' ? 'no login needed' : who === 'user' ? 'any user' : `\`${who}\``;
 
 function takes(route: DescribedRoute): string {
   const { names = {}, query = {}, headers = {} } = route.description;
@@ -29,7 +29,7 @@ function takes(route: DescribedRoute): string {
 
 const table = (routes: readonly DescribedRoute[]): string =>
   [
-    '| method | path | what it does | takes | who |',
+    '| Method | Path | Purpose | Parameters | User tag |',
     '|---|---|---|---|---|',
     ...routes.map(
       (route) =>
@@ -39,11 +39,11 @@ const table = (routes: readonly DescribedRoute[]): string =>
 
 export function httpPage(): string {
   const managed = routesOfApi.toSorted(({ path: a }, { path: b }) => (a < b ? -1 : a > b ? 1 : 0));
-  const description = { about: 'the web UI, for browsers', answers: {} };
+  const description = { about: 'Serves the web UI.', answers: {} };
   const ui = { method: 'GET', path: '/', description, access: accessOf('GET /', 'http') } as const;
   return `# HTTP API
 
-Each node has an HTTP port, 15672 by default, and answers for the whole cluster. Programs that exchange messages begin at [Messages by HTTP](../protocols/http.md).
+Every node serves the HTTP API, by default on port 15672, and responds for the whole cluster. To publish and receive messages, start with [HTTP](../protocols/http.md).
 
 ## Health checks, metrics and nodes
 
@@ -51,55 +51,64 @@ ${table([ui, ...plainRoutes])}
 
 ## Management API
 
-Paths, fields and statuses are those of RabbitMQ's management API. Requests need a user and password (basic authentication), or a [token](../operations/oauth.md)
-(\`Authorization: Bearer TOKEN\`). Names in a path are percent-encoded: the virtual host \`/\` is \`%2F\`.
+Paths, fields and status codes match RabbitMQ's management API.
+Every request needs a user name and password (basic authentication) or an [OAuth 2 token](../operations/oauth.md) (\`Authorization: Bearer TOKEN\`).
+Percent-encode the names in a path: the virtual host \`/\` becomes \`%2F\`.
 
 \`\`\`sh
 curl -u guest:guest http://127.0.0.1:15672/api/queues/%2F/orders
 curl -u guest:guest -X PUT -H 'content-type: application/json' -d '{"durable": true}' http://127.0.0.1:15672/api/queues/%2F/orders
 \`\`\`
 
-An error is \`{"error": …, "reason": …}\`. If something does not exist, both have RabbitMQ's words, and \`detail\` names the thing.
+An error response has the form \`{"error": …, "reason": …}\`. If an object does not exist, these two fields contain RabbitMQ's standard text, and an extra field \`detail\` names the object.
 
 ### OpenAPI and generated clients
 
-\`/api/openapi\` has every route with the types, defaults and bounds of its fields, and with the fields of its answers. The node checks requests by the same descriptions.
+\`/api/openapi\` describes every route: the types, defaults and ranges of the request fields, and the response fields. The node validates requests against the same descriptions.
 
 \`\`\`sh
 curl -u guest:guest http://127.0.0.1:15672/api/openapi > warren.json
 openapi-python-client generate --path warren.json     # or a generator for your language
 \`\`\`
 
-The document shows the plain form of each value. A node also takes what tools of RabbitMQ send: \`"true"\` for true, tags as one text with commas, \`[]\` for an empty object.
+The OpenAPI document shows the standard form of each value.
+A node also accepts the forms that RabbitMQ tools send: \`"true"\` for true, tags as one comma-separated string, and \`[]\` for an empty object.
 
 ### Lists, pages and columns
 
-A list takes \`sort\` and \`sort_reverse=true\`. With \`page\` the answer is an object with the \`items\` of that page, and the list also takes \`page_size\` (100, at most 500), \`name\` and
-\`use_regex=true\`. \`columns=name,message_stats.publish\` leaves out all other fields, also of a single object. These change the form of an answer, so generated clients have only whole lists.
+| Query parameter | Effect |
+|---|---|
+| \`sort\`, \`sort_reverse=true\` | Sorts a list by a field. |
+| \`page\` | Returns an object with one page of the list in \`items\`. |
+| \`page_size\` | With \`page\`: the number of items per page. The default is 100 and the maximum is 500. |
+| \`name\`, \`use_regex=true\` | With \`page\`: filters the list by name. |
+| \`columns=name,message_stats.publish\` | Returns only these fields. This also works for a single object. |
+
+\`page\` and \`columns\` change the shape of the response, so generated clients can only fetch complete lists.
 
 ### Routes
 
-Under "takes", \`?name\` is a parameter of the query, and a plain \`name\` is a field of the JSON body. Defaults follow an equals sign.
+In the Parameters column, \`:name\` is part of the path, \`?name\` is a query parameter, and a plain \`name\` is a field of the JSON body. A default follows an equals sign.
 
 ${table(managed)}
 
-## Limits of a request
+## Request limits
 
-Limits count work as well as bytes, so that one request does not hold up other clients. A refusal has status 400 or 413, and names its [setting](settings.md).
+These limits keep one request from delaying other clients. A request that exceeds a limit gets status 400 or 413, and the error names the [setting](settings.md).
 
-| what | default | setting |
+| Limit | Default | Setting |
 |---|---|---|
-| a body | 16 MiB | \`http.body.bytes.max\` |
-| an object, a list or a text in it, except the text of a \`payload\`; an item of definitions; the names of its fields together | 128 KiB | \`http.value.bytes.max\` |
-| values in it, where an object or a list counts as four | a quarter of \`http.body.bytes.max\` | \`http.body.values.max\` |
-| levels of objects and lists | 1,000 | \`http.body.depth.max\` |
-| values in the headers of a message | 10,000 | \`http.headers.values.max\` |
-| characters of a regular expression, with repetitions such as \`{100}\` written out; for \`/metrics/detailed\` of all together | 10,000 | \`http.pattern.size.max\` |
-| the arguments of all partitions of a stream together | 16 MiB | \`http.body.bytes.max\` |
-| routing keys and properties of the messages in one \`restore\` | 1 MiB | \`http.restore.properties.bytes.max\` |
+| Size of the body | 16 MiB | \`http.body.bytes.max\` |
+| Size of one object, array or string in the body (except a \`payload\` string), of one item in a definitions file, and of all field names together | 128 KiB | \`http.value.bytes.max\` |
+| Number of JSON values in the body; an object or array counts as four | a quarter of \`http.body.bytes.max\` | \`http.body.values.max\` |
+| Nesting depth of objects and arrays | 1,000 | \`http.body.depth.max\` |
+| Number of values in a message's headers | 10,000 | \`http.headers.values.max\` |
+| Length of a regular expression after expanding repetitions such as \`{100}\`; for \`/metrics/detailed\`, the total of all expressions | 10,000 | \`http.pattern.size.max\` |
+| Total size of the arguments of all partitions of a stream | 16 MiB | \`http.body.bytes.max\` |
+| Total size of the routing keys and properties in one \`restore\` request | 1 MiB | \`http.restore.properties.bytes.max\` |
 
-An import checks all definitions before it changes anything, and meanwhile takes about 1 kB of memory for each item.
+An import validates all definitions before it changes anything, and needs about 1 kB of memory per item while it runs.
 
-A lone surrogate in a name or a routing key is stored as U+FFFD, like bytes that are no UTF-8.
+In names and routing keys, invalid UTF-8 and unpaired surrogates are stored as U+FFFD.
 `;
 }
