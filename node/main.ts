@@ -52,7 +52,7 @@ async function runOther(name: string, flags: readonly string[]): Promise<number>
   if (command?.load === undefined) {
     const near = nearest(name, Object.keys(commands));
     console.error(
-      `warren: unknown command "${name}": ${near === null ? '"warren --help" lists them' : `did you mean "${near}"?`}`,
+      `warren: unknown command "${name}": ${near === null ? 'run "warren --help" to list the commands' : `did you mean "${near}"?`}`,
     );
     return CommandExit.usage;
   }
@@ -68,7 +68,7 @@ async function chaos(flags: readonly string[]): Promise<void> {
   const suite = new URL('../chaos/main.js', import.meta.url);
   if (!existsSync(suite)) {
     console.error(
-      'warren: the chaos suite is not part of this installation: run it from a checkout, by "npm run chaos"',
+      'warren: this installation does not include the chaos suite. Run "npm run chaos" in a source checkout',
     );
     process.exitCode = 1;
     return;
@@ -100,7 +100,8 @@ async function start(flags: readonly string[]): Promise<void> {
   const isTerminal = (printsJson ? process.stderr : process.stdout).isTTY === true;
   const waiting = {
     waitingBytesMax: waitingOutputBytesMax,
-    dropped: (lines: number) => `warren: ${lines} lines were dropped, because the reader of the log was too slow\n`,
+    dropped: (lines: number) =>
+      `warren: ${lines} log ${lines === 1 ? 'line was' : 'lines were'} dropped, because the output was read too slowly\n`,
   };
   const [out, errors] = [openOutput(1, waiting), openOutput(2, waiting)];
   // A wrapper such as npx is another process, so a program needs this one's id for its signal.

@@ -13,11 +13,11 @@ function refuse(error) {
 }
 
 if (major < 26)
-  refuse(`this is Node.js ${process.versions.node}, and Warren needs 26 or later. Install it from https://nodejs.org`);
+  refuse(`this is Node.js ${process.versions.node}, but Warren needs Node.js 26 or later. Install it from https://nodejs.org`);
 const installed = (name) => existsSync(new URL(`../node_modules/${name}`, import.meta.url));
 if (compiles && !installed('typescript'))
   refuse(
     installed('pino')
-      ? 'a checkout compiles itself, and needs its development packages for that. Run "npm ci --include=dev" (NODE_ENV=production leaves them out)'
-      : 'the packages that Warren needs are not installed yet. Run "npm ci" in this folder first',
+      ? 'a source checkout needs its development dependencies to compile. Run "npm ci --include=dev" (NODE_ENV=production omits them)'
+      : 'Warren\'s dependencies are not installed. Run "npm ci" in this directory first',
   );

@@ -11,6 +11,6 @@ const program = new URL('../dist/node/main.js', import.meta.url);
 
 if (existsSync(program)) await import(program.href);
 else {
-  console.error('warren: this checkout is not compiled yet. Run "npm run build" in it first');
+  console.error('warren: this checkout has not been compiled. Run "npm run build" first');
   process.exitCode = 1;
 }

@@ -56,14 +56,14 @@ const answerBytesMax = 512 * 1024 * 1024;
 
 /** Encodes the names in a path: `pathOf('queues', '/', 'orders')`. Throws for an empty one, which would make it the path of another thing. */
 export function pathOf(...names: readonly string[]): string {
-  if (names.includes('')) throw usageError('a name is empty: is a variable unset?');
+  if (names.includes('')) throw usageError('a name is empty. Check for an unset shell variable');
   return `/api/${names.map(encodeURIComponent).join('/')}`;
 }
 
 /** Reads HOST:PORT or a URL. `what`: names it in the error. */
 export function readAddress(text: string, what = '--http'): Address {
   const shown = text.replace(/[^/]*@/, '…@');
-  const hint = shown === text ? '' : ', without a login';
+  const hint = shown === text ? '' : ' without credentials';
   const wrong = usageError(
     `${what} "${shown}": must be HOST:PORT or a URL${hint}, such as https://warren.example:15671`,
   );
@@ -137,11 +137,11 @@ export class Api {
       const { code, message, rawPacket } = error as NodeJS.ErrnoException & { readonly rawPacket?: Buffer };
       if (error instanceof CommandError) throw error;
       if (rawPacket?.toString('latin1', 0, 4) === 'AMQP')
-        throw usageError(`${this.name} is the AMQP port. Commands ask the HTTP port of a node, by default 15672`);
+        throw usageError(`${this.name} is an AMQP port. Use the node's HTTP port (15672 by default)`);
       const isUnsent = code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH';
-      const fate = method === 'GET' || isUnsent ? '' : '. What was asked for may have been done';
-      const hint = isUntrusted(code) ? ': --ca-file names the certificate of its authority' : '';
-      throw new CommandError(`no answer from ${this.name}: ${message || code}${hint}${fate}`, CommandExit.noAnswer);
+      const fate = method === 'GET' || isUnsent ? '' : '. The change may or may not have been applied';
+      const hint = isUntrusted(code) ? '. Use --ca-file to specify the CA certificate' : '';
+      throw new CommandError(`no response from ${this.name}: ${message || code}${hint}${fate}`, CommandExit.noAnswer);
     }
   }
 
@@ -150,10 +150,10 @@ export class Api {
     const { detail, reason, reasons, error } = Object(value) as Record<string, string> & { reasons?: string[] };
     const { user, flags = '--user and --password-file' } = this.#login;
     if (status === 401 && (reason === 'Login failed' || reason === undefined))
-      return `${this.name} refuses the login of user '${user}': ${flags} name another one, or its right password`;
+      return `${this.name} rejected the login of user '${user}'. Check the credentials (${flags})`;
     if (status === 404 && reason?.startsWith('the management API has no '))
-      return `${reason}: ${this.name} may run an earlier release than this command`;
-    return detail ?? reason ?? reasons?.join('; ') ?? error ?? `${this.name} answers with status ${status}`;
+      return `${reason}: ${this.name} may be running an older release than this command`;
+    return detail ?? reason ?? reasons?.join('; ') ?? error ?? `${this.name} responded with HTTP status ${status}`;
   }
 
   #send(path: string, question: Question): Promise<Answer> {
@@ -181,7 +181,7 @@ export class Api {
         readBody(response).then(resolve, reject);
       });
       const timer = setTimeout(
-        () => asking.destroy(new Error(`it took longer than ${milliseconds / 1000} seconds`)),
+        () => asking.destroy(new Error(`the request timed out after ${milliseconds / 1000} s`)),
         milliseconds,
       );
       asking.on('close', () => clearTimeout(timer));
@@ -208,7 +208,7 @@ async function readBody(response: IncomingMessage): Promise<Answer> {
   let length = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
     length += piece.length;
-    if (length > answerBytesMax) throw new Error('the answer is too long');
+    if (length > answerBytesMax) throw new Error('the response is too large');
     pieces.push(piece);
   }
   const { statusCode = 0, headers } = response;

@@ -3,58 +3,80 @@
 import type { Command, Flags } from './command.ts';
 
 const storeFlags: Flags = {
-  's3-endpoint': { value: 'URL', about: "the server of s3://, if it is not Amazon's; default: AWS_ENDPOINT_URL" },
-  's3-addressing': { value: 'STYLE', about: 'virtual, path, or auto: virtual for Amazon and path for other servers' },
+  's3-endpoint': {
+    value: 'URL',
+    about: 'the endpoint of an S3-compatible server; default: AWS_ENDPOINT_URL, or else Amazon S3',
+  },
+  's3-addressing': {
+    value: 'STYLE',
+    about: 'virtual, path or auto; auto uses virtual-hosted style for Amazon S3 and path style for other servers',
+  },
   patience: {
     value: 'SECONDS',
-    about: 'how long a node or the store may fail before the command gives up; default: 120',
+    about: 'how long to retry when a node or the backup storage is unavailable; default: 120',
   },
 };
 const keyFlag: Flags = {
-  'key-file': { value: 'FILE', about: 'a file with the key of the backup, as "openssl rand -hex 32" prints one' },
+  'key-file': {
+    value: 'FILE',
+    about: 'a file with the backup\'s encryption key; generate a key with "openssl rand -hex 32"',
+  },
 };
-const backupFlag: Flags = { backup: { value: 'ID', about: 'the backup to use; default: the latest one that fits' } };
+const backupFlag: Flags = { backup: { value: 'ID', about: 'the backup to use; default: the latest matching backup' } };
 const vhost = {
   value: 'VHOST',
-  about: 'only this virtual host. With --topic or --queue: the virtual host of that one; default: /',
+  about: 'only this virtual host; with --topic or --queue, the virtual host of that topic or queue (default: /)',
 };
-const where = 'FOLDER can be s3://BUCKET/PREFIX, with credentials and region from AWS variables, a profile or a role.';
+const where =
+  'DIR can also be s3://BUCKET/PREFIX. The credentials and region come from the AWS environment variables, a profile or an IAM role.';
 
 export const backupCommand: Command = {
   group: 'maintain',
-  about: 'saves definitions, messages, streams and offsets of a running cluster',
+  about: 'backs up the definitions, messages, streams and offsets of a running cluster',
   asksNode: true,
   actions: {
     '': {
-      words: 'FOLDER',
-      about: 'adds a backup to the folder. Of streams it copies only the records that the folder lacks',
+      words: 'DIR',
+      about:
+        'writes a new backup to the directory. For streams, only records that are not in the directory yet are copied',
       flags: {
-        topic: { value: 'TOPIC', about: 'only this topic or stream, with the offsets of its readers' },
+        topic: { value: 'TOPIC', about: 'only this topic or stream, with its consumer offsets' },
         queue: { value: 'QUEUE', about: 'only this queue or list' },
         vhost,
         ...keyFlag,
-        plain: { about: 'does not encrypt the backup of a cluster that encrypts its disks' },
+        plain: { about: 'writes an unencrypted backup even though the cluster uses encryption at rest' },
         survivors: {
           value: 'HOST:PORT,…',
-          about: 'after a rescue: the other nodes that are left. Each queue and stream comes from the latest copy',
+          about:
+            'the other surviving nodes, when recovering with cluster.rescue; each queue and stream is read from its newest replica',
         },
-        full: { about: 'copies all records again' },
+        full: { about: 'copies all stream records, including those in earlier backups' },
         ...storeFlags,
       },
     },
-    list: { words: 'FOLDER', about: 'shows the backups; needs no cluster', flags: storeFlags },
+    list: {
+      words: 'DIR',
+      about: 'lists the backups in the directory; does not need a running cluster',
+      flags: storeFlags,
+    },
     verify: {
-      words: 'FOLDER',
-      about: 'reads the latest backup of each scope, and exits with 1 if one is damaged; needs no cluster',
+      words: 'DIR',
+      about:
+        'verifies the latest backup of each scope (cluster, virtual host, topic or queue) and exits with status 1 ' +
+        'if a backup is damaged; does not need a running cluster',
       flags: { ...backupFlag, ...keyFlag, ...storeFlags },
     },
     prune: {
-      words: 'FOLDER',
-      about: 'removes old backups, and the objects that no other one needs; needs no cluster and no key',
+      words: 'DIR',
+      about:
+        'deletes old backups and the data that no remaining backup uses; does not need a running cluster or the encryption key',
       flags: {
         keep: { value: 'COUNT', about: 'the number of complete backups to keep for each cluster and scope' },
-        'keep-for': { value: 'AGE', about: 'keeps the backups of this time, such as 30d, and always the latest one' },
-        'dry-run': { about: 'only shows what would be deleted' },
+        'keep-for': {
+          value: 'AGE',
+          about: 'keeps all backups newer than this age, such as 30d; the latest backup is always kept',
+        },
+        'dry-run': { about: 'shows what would be deleted, without deleting anything' },
         ...storeFlags,
       },
     },
@@ -71,25 +93,28 @@ export const backupCommand: Command = {
 
 export const restoreCommand: Command = {
   group: 'maintain',
-  about: 'brings a backup into a new cluster, or one of its virtual hosts, topics or queues into any cluster',
+  about: 'restores a full backup into a new cluster, or a virtual host, topic or queue into any cluster',
   asksNode: true,
   actions: {
     '': {
-      words: 'FOLDER',
+      words: 'DIR',
       about:
-        'checks the backup first, and never writes over messages. The same command continues after an interruption',
+        'verifies the backup and then restores it. Existing messages are never overwritten. To resume an ' +
+        'interrupted restore, run the same command again',
       flags: {
         ...backupFlag,
-        topic: { value: 'TOPIC', about: 'only this topic or stream, with the offsets of its readers' },
+        topic: { value: 'TOPIC', about: 'only this topic or stream, with its consumer offsets' },
         queue: { value: 'QUEUE', about: 'only this queue or list' },
         vhost,
-        as: { value: 'NAME', about: 'the name that the topic or queue gets' },
+        as: { value: 'NAME', about: 'restores the topic or queue under this name' },
         force: {
-          about: 'restores despite consumers or stricter policies, and allows a full restore into the original cluster',
+          about:
+            'restores even if the target has consumers or stricter policies, and allows a full restore into the original cluster',
         },
         'max-age': {
           value: 'AGE',
-          about: 'a longer limit for topics that would remove old records at once: 30d, or forever',
+          about:
+            'a longer retention time for topics whose restored records would otherwise expire immediately: 30d, or forever',
         },
         ...keyFlag,
         ...storeFlags,

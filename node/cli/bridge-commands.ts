@@ -5,61 +5,80 @@ import { shovelFieldFlags, upstreamFieldFlags, uriFlags } from './shovel-flags.t
 import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const definitionFlags: Flags = {
-  queue: { value: 'QUEUE', about: 'the queue or stream' },
-  url: { value: 'URL', about: 'the address that gets each message by POST' },
-  'url-file': { value: 'FILE', about: 'a file with the address, if that has a secret' },
-  'as-user': { value: 'USER', about: 'for administrators: the user whose permissions the push has; default: you' },
+  queue: { value: 'QUEUE', about: 'the queue or stream to read from' },
+  url: { value: 'URL', about: 'the URL to which each message is sent in a POST request' },
+  'url-file': { value: 'FILE', about: 'a file with the URL; use this flag if the URL contains a secret' },
+  'as-user': {
+    value: 'USER',
+    about: "runs the push with this user's permissions (administrators only); default: the current user",
+  },
   format: {
     value: 'FORMAT',
-    about: "plain, or lambda for AWS's event of SQS; default: plain",
+    about: 'the request format: plain, or lambda for the SQS event format of AWS Lambda; default: plain',
     choices: ['plain', 'lambda'],
   },
-  concurrency: { value: 'COUNT', about: 'for a queue: requests in flight; default: 10' },
-  batch: { value: 'COUNT', about: 'for lambda: messages in a request; default: 10' },
-  timeout: { value: 'SECONDS', about: 'time for an answer; default: 30' },
-  rate: { value: 'NUMBER', about: 'the most requests a second; default: no limit' },
-  'retry-min': { value: 'SECONDS', about: "delay after a message's first failure; default: 1" },
-  'retry-max': { value: 'SECONDS', about: 'the delay doubles up to this; default: 300' },
-  header: { value: 'NAME=VALUE', about: 'a header of each request', repeats: true },
-  'header-file': { value: 'NAME=FILE', about: 'a header whose value is in a file', repeats: true },
-  'key-file': { value: 'FILE', about: 'a file with a key whsec_… that signs requests', repeats: true },
-  offset: { value: 'OFFSET', about: 'for a stream: where a new push begins: first, next or a number; default: first' },
-  tries: { value: 'COUNT', about: 'for a stream: how often a record is sent; default: 10' },
-  'dead-letter-queue': { value: 'QUEUE', about: 'for a stream: where a record goes after its tries' },
-  'aws-region': { value: 'REGION', about: 'signs requests for AWS Lambda, with the next two' },
-  'aws-access-key-id': { value: 'ID', about: 'the id of the access key' },
-  'aws-secret-access-key-file': { value: 'FILE', about: 'a file with its secret' },
-  paused: { about: 'the push sends nothing until it is resumed' },
+  concurrency: { value: 'COUNT', about: 'the maximum number of concurrent requests (queues only); default: 10' },
+  batch: { value: 'COUNT', about: 'the maximum number of messages per request (lambda format only); default: 10' },
+  timeout: { value: 'SECONDS', about: 'the request timeout; default: 30' },
+  rate: { value: 'NUMBER', about: 'the maximum number of requests per second; default: no limit' },
+  'retry-min': { value: 'SECONDS', about: 'the delay before the first retry of a message; default: 1' },
+  'retry-max': {
+    value: 'SECONDS',
+    about: 'the maximum retry delay; the delay doubles after each failure; default: 300',
+  },
+  header: { value: 'NAME=VALUE', about: 'an HTTP header to add to each request', repeats: true },
+  'header-file': { value: 'NAME=FILE', about: 'an HTTP header whose value is read from a file', repeats: true },
+  'key-file': { value: 'FILE', about: 'a file with a key (whsec_…) for signing requests', repeats: true },
+  offset: {
+    value: 'OFFSET',
+    about: 'the offset at which a new push starts (streams only): first, next or a number; default: first',
+  },
+  tries: { value: 'COUNT', about: 'the maximum number of attempts per record (streams only); default: 10' },
+  'dead-letter-queue': {
+    value: 'QUEUE',
+    about: 'the queue that receives a record after its last failed attempt (streams only)',
+  },
+  'aws-region': {
+    value: 'REGION',
+    about: 'the AWS region, for signing requests to AWS Lambda; requires the next two flags',
+  },
+  'aws-access-key-id': { value: 'ID', about: 'the AWS access key ID' },
+  'aws-secret-access-key-file': { value: 'FILE', about: 'a file with the AWS secret access key' },
+  paused: { about: 'pauses the push, so that it sends nothing until you resume it' },
 };
 
 const pushes: Command = {
   group: 'messages',
-  about: 'lets a queue or stream send its messages to an HTTP address',
+  about: 'manages pushes, which send messages from a queue or stream to an HTTP endpoint',
   asksNode: true,
   actions: {
-    list: { words: '', about: 'shows pushes, and why some move nothing', flags: { vhost: onlyVhost } },
+    list: {
+      words: '',
+      about: 'lists pushes, with the reason for any push that is blocked',
+      flags: { vhost: onlyVhost },
+    },
     show: {
       words: 'PUSH',
-      about: 'shows what a push does, and its definition',
-      flags: { vhost, secrets: { about: 'for administrators: shows its secrets' } },
+      about: 'shows the status and definition of a push',
+      flags: { vhost, secrets: { about: 'includes the secrets of the push (administrators only)' } },
     },
     add: {
       words: 'PUSH',
-      about: 'makes a push, or replaces the one of this name',
+      about: 'creates a push, or replaces the push with the same name',
       flags: { vhost, ...definitionFlags },
     },
     change: {
       words: 'PUSH',
-      about: 'changes the given fields, and keeps the others. A new address needs all secrets again',
+      about: 'updates only the specified fields. If you change the URL, you must specify all secrets again',
       flags: {
         vhost,
         ...definitionFlags,
-        unset: { value: 'FIELD', about: 'gives a field its default, such as rate, headers or keys', repeats: true },
+        unset: { value: 'FIELD', about: 'resets a field to its default, such as rate, headers or keys', repeats: true },
       },
     },
-    pause: { words: 'PUSH', about: 'sends no further requests; the messages wait', flags: { vhost } },
-    resume: { words: 'PUSH', about: 'lets a paused push send again', flags: { vhost } },
-    delete: { words: 'PUSH', about: 'deletes a push; its queue and the messages stay', flags: { vhost } },
+    pause: { words: 'PUSH', about: 'pauses a push; messages wait in the queue or stream', flags: { vhost } },
+    resume: { words: 'PUSH', about: 'resumes a paused push', flags: { vhost } },
+    delete: { words: 'PUSH', about: 'deletes a push, but not its queue or messages', flags: { vhost } },
   },
   examples: [
     ['pushes add resize --queue images --url http://127.0.0.1:8080/resize --concurrency 10', ''],
@@ -68,31 +87,38 @@ const pushes: Command = {
   load: async () => (await import('./commands/pushes.ts')).pushes,
 };
 
-const asUser = { value: 'USER', about: 'for administrators: the user whose permissions it has; default: you' };
+const asUser = {
+  value: 'USER',
+  about: "runs with this user's permissions (administrators only); default: the current user",
+};
 
 const shovels: Command = {
   group: 'messages',
-  about: 'passes the messages of a queue, stream or exchange on to another, also between brokers',
+  about: 'manages shovels, which forward messages between queues, streams, exchanges and brokers',
   asksNode: true,
   actions: {
-    list: { words: '', about: 'shows shovels, and why some move nothing', flags: { vhost: onlyVhost } },
-    show: { words: 'SHOVEL', about: 'shows what a shovel does, and its definition', flags: { vhost } },
+    list: {
+      words: '',
+      about: 'lists shovels, with the reason for any shovel that is blocked',
+      flags: { vhost: onlyVhost },
+    },
+    show: { words: 'SHOVEL', about: 'shows the status and definition of a shovel', flags: { vhost } },
     add: {
       words: 'SHOVEL',
-      about: 'makes a shovel, or replaces the one of this name, and says whether it runs',
+      about: 'creates a shovel, or replaces the shovel with the same name, and reports whether it is running',
       flags: {
         vhost,
-        'src-vhost': { value: 'VHOST', about: "the source's virtual host; default: that of --vhost" },
-        'dest-vhost': { value: 'VHOST', about: "the destination's virtual host; default: that of --vhost" },
-        ...uriFlags('src-uri', 'another broker as the source'),
-        ...uriFlags('dest-uri', 'another broker as the destination'),
+        'src-vhost': { value: 'VHOST', about: 'the virtual host of the source; default: the value of --vhost' },
+        'dest-vhost': { value: 'VHOST', about: 'the virtual host of the destination; default: the value of --vhost' },
+        ...uriFlags('src-uri', 'the URI of a remote source broker'),
+        ...uriFlags('dest-uri', 'the URI of a remote destination broker'),
         ...shovelFieldFlags,
         'as-user': asUser,
       },
     },
-    pause: { words: 'SHOVEL', about: 'moves no further messages; they wait in the source', flags: { vhost } },
-    resume: { words: 'SHOVEL', about: 'lets a paused shovel move messages again', flags: { vhost } },
-    delete: { words: 'SHOVEL', about: 'deletes a shovel; the waiting messages stay', flags: { vhost } },
+    pause: { words: 'SHOVEL', about: 'pauses a shovel; messages wait in the source', flags: { vhost } },
+    resume: { words: 'SHOVEL', about: 'resumes a paused shovel', flags: { vhost } },
+    delete: { words: 'SHOVEL', about: 'deletes a shovel; waiting messages remain in the source', flags: { vhost } },
   },
   examples: [
     ['shovels add archive --src-queue orders --dest-queue old-orders', ''],
@@ -103,18 +129,32 @@ const shovels: Command = {
 
 const federation: Command = {
   group: 'messages',
-  about: 'lets queues and exchanges get the messages of another broker',
+  about: 'manages federation, in which queues and exchanges receive messages from another broker',
   asksNode: true,
   actions: {
-    list: { words: '', about: 'shows the links, and why some move nothing', flags: { vhost: onlyVhost } },
-    upstreams: { words: '', about: 'shows the upstreams', flags: { vhost: onlyVhost } },
+    list: {
+      words: '',
+      about: 'lists federation links, with the reason for any link that is blocked',
+      flags: { vhost: onlyVhost },
+    },
+    upstreams: { words: '', about: 'lists upstreams', flags: { vhost: onlyVhost } },
     add: {
       words: 'UPSTREAM',
-      about: 'makes an upstream, or replaces the one of this name. A policy links queues and exchanges to it',
-      flags: { vhost, ...uriFlags('uri', 'a node of the other broker'), ...upstreamFieldFlags, 'as-user': asUser },
+      about:
+        'creates an upstream, or replaces the upstream with the same name. Use a policy to link queues and exchanges to the upstream',
+      flags: {
+        vhost,
+        ...uriFlags('uri', 'the URI of a node of the upstream broker'),
+        ...upstreamFieldFlags,
+        'as-user': asUser,
+      },
     },
-    pause: { words: 'UPSTREAM', about: 'stops its links; messages wait at the upstream', flags: { vhost } },
-    resume: { words: 'UPSTREAM', about: 'starts its links again', flags: { vhost } },
+    pause: {
+      words: 'UPSTREAM',
+      about: 'pauses the links of an upstream; messages wait on the upstream broker',
+      flags: { vhost },
+    },
+    resume: { words: 'UPSTREAM', about: 'resumes the links of a paused upstream', flags: { vhost } },
     delete: { words: 'UPSTREAM', about: 'deletes an upstream and its links', flags: { vhost } },
   },
   examples: [

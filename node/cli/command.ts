@@ -6,7 +6,7 @@ import type { Api } from './api.ts';
 import type { Printer } from './printer.ts';
 
 /** The groups of commands, in the order of `warren --help`. */
-export const groups = ['run', 'look', 'messages', 'change', 'maintain', 'other'] as const;
+export const groups = ['run', 'inspect', 'messages', 'manage', 'maintain', 'other'] as const;
 export type Group = (typeof groups)[number];
 
 export interface Flag {

@@ -4,74 +4,83 @@ import { backupCommand, restoreCommand } from './backup-commands.ts';
 import { bridgeCommands } from './bridge-commands.ts';
 import type { Command, Flag, Flags } from './command.ts';
 import { definitionsCommand } from './definitions-command.ts';
+import { maintenanceCommands } from './maintenance-commands.ts';
 import { migrateCommand } from './migrate-command.ts';
 import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const groupProtocol: Flag = {
   value: 'PROTOCOL',
-  about: 'kafka or amqp, if a group and a named reader share the name',
+  about: 'kafka or amqp; required if a Kafka group and a named AMQP stream reader have the same name',
   choices: ['kafka', 'amqp'],
 };
 
 /** For actions whose `--user` is not who asks. */
 const login: Flag = {
   value: 'NAME',
-  about: 'who asks; default: WARREN_CLI_USER, else USER if a password is given, else guest',
+  about: 'the user to log in as; default: WARREN_CLI_USER, then the value of --user if a password is given, then guest',
 };
 const limited: Flags = {
-  user: { value: 'USER', about: 'the limit of this user' },
+  user: { value: 'USER', about: 'the user to which the limit applies' },
   login,
-  vhost: { value: 'VHOST', about: 'the limit of this virtual host' },
+  vhost: { value: 'VHOST', about: 'the virtual host to which the limit applies' },
 };
-const scram: Flag = { about: 'the user may log in by SCRAM; its keys are faster to guess for a thief of a disk' };
-const sort = (columns: string): Flag => ({ value: 'COLUMN', about: `the largest first, by ${columns}` });
-const limit: Flag = { value: 'COUNT', about: 'shows so many rows at most; default: 100' };
-const interval: Flag = { value: 'SECONDS', about: 'time between two looks; default: 2' };
-const named: Flag = { value: 'TEXT', about: 'only those whose name has this text in it' };
+const scram: Flag = {
+  about: 'allows SCRAM logins; if a disk is stolen, the stored SCRAM keys make the password faster to crack',
+};
+const sort = (columns: string): Flag => ({
+  value: 'COLUMN',
+  about: `sorts by ${columns}; numbers are sorted in descending order`,
+});
+const limit: Flag = { value: 'COUNT', about: 'the maximum number of rows to show; default: 100' };
+const interval: Flag = { value: 'SECONDS', about: 'the refresh interval; default: 2' };
+const named: Flag = { value: 'TEXT', about: 'only rows whose name contains this text' };
 const argument: Flag = {
   value: 'NAME=VALUE',
-  about: 'an argument, such as x-message-ttl=60000; a value that is JSON counts as such',
+  about: 'an argument, such as x-message-ttl=60000; the value is parsed as JSON if it is valid JSON',
   repeats: true,
 };
-const toExchange: Flag = { about: 'QUEUE names another exchange' };
+const toExchange: Flag = { about: 'treats QUEUE as the name of a destination exchange' };
 const offset: Flag = {
   value: 'OFFSET',
   about:
-    'reads a stream from here on: an offset, first, last, next, -10 for the last ten, a time, or an age such as 1h',
+    'where to start reading a stream: an offset, first, last, next, -10 for the last ten records, a time, or an age such as 1h',
 };
 const partition: Flag = { value: 'NUMBER', about: 'only this partition of a topic' };
 const topicFlags: Flags = {
   vhost,
-  partitions: { value: 'COUNT', about: 'how many partitions it has, up to 1000; a topic can only get more' },
-  'max-age': { value: 'AGE', about: 'how long it keeps records: 7d, 1h30m, 1M for a month, or forever' },
-  'max-bytes': { value: 'BYTES', about: 'how much each partition keeps: 500MB, 2GiB, or unlimited' },
+  partitions: {
+    value: 'COUNT',
+    about: 'the number of partitions, up to 1000; you can increase the number later, but not reduce it',
+  },
+  'max-age': { value: 'AGE', about: 'the retention time: 7d, 1h30m, 1M for a month, or forever' },
+  'max-bytes': { value: 'BYTES', about: 'the retention size per partition: 500MB, 2GiB, or unlimited' },
   cleanup: {
     value: 'POLICY',
-    about: 'compact keeps the latest record of each key; delete removes by age and size',
+    about: 'compact keeps the latest record for each key; delete removes old records by age and size',
     choices: ['delete', 'compact', 'compact,delete'],
   },
-  set: { value: 'NAME=VALUE', about: "one of Kafka's settings, such as max.message.bytes=100000", repeats: true },
+  set: { value: 'NAME=VALUE', about: 'a Kafka topic setting, such as max.message.bytes=100000', repeats: true },
 };
 const messageFlags: Flags = {
-  key: { value: 'KEY', about: 'only the records of a topic that have this key', short: 'k' },
+  key: { value: 'KEY', about: 'only topic records with this key', short: 'k' },
   partition,
   vhost,
-  details: { about: 'shows where each message came from, its properties and headers' },
+  details: { about: 'also shows the exchange, routing key, properties and headers of each message' },
 };
 
 export const commands: Readonly<Record<string, Command>> = {
   start: {
     group: 'run',
-    about: 'a whole cluster on this machine',
+    about: 'runs a complete cluster on this machine',
     actions: {
       '': {
         words: '',
         about: '',
         flags: {
-          nodes: { value: 'COUNT', about: 'how many nodes; default: 3', choices: ['1', '3', '5'] },
-          data: { value: 'DIR', about: "folder for the nodes' data; default: ./data" },
-          ephemeral: { about: 'keeps the data in a temporary folder, removed at the end' },
-          port: { value: 'PORT', about: 'AMQP port of the first node; 0: free ports; default: 5672' },
+          nodes: { value: 'COUNT', about: 'the number of nodes; default: 3', choices: ['1', '3', '5'] },
+          data: { value: 'DIR', about: 'the data directory; default: ./data' },
+          ephemeral: { about: 'stores the data in a temporary directory that is deleted on exit' },
+          port: { value: 'PORT', about: 'the AMQP port of the first node; 0 picks free ports; default: 5672' },
           json: { about: 'prints the addresses as one line of JSON when the cluster is ready' },
         },
       },
@@ -80,38 +89,38 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   node: {
     group: 'run',
-    about: 'one node, by its settings',
-    actions: { '': { words: '', about: '', flags: { config: { value: 'FILE', about: 'a file with settings' } } } },
+    about: 'runs a single node with the settings that you provide',
+    actions: { '': { words: '', about: '', flags: { config: { value: 'FILE', about: 'the configuration file' } } } },
     examples: [],
   },
   chaos: {
     group: 'run',
-    about: 'injects faults into a cluster under load and checks what its clients saw',
+    about: 'injects faults into a cluster under load and verifies what the clients received',
     actions: { '': { words: '', about: '' } },
     examples: [],
   },
   status: {
-    group: 'look',
-    about: 'nodes, messages, rates, and what is wrong',
+    group: 'inspect',
+    about: 'shows nodes, message counts, rates and current problems',
     asksNode: true,
-    actions: { '': { words: '', about: 'shows the cluster' } },
-    examples: [['status', 'the cluster that runs on this machine']],
+    actions: { '': { words: '', about: 'shows the nodes, message counts, rates and current problems of the cluster' } },
+    examples: [['status', 'shows the cluster running on this machine']],
     load: async () => (await import('./commands/status.ts')).status,
   },
   queues: {
-    group: 'look',
+    group: 'inspect',
     about: 'lists, shows, declares and deletes queues',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows queues with their messages, consumers and rates',
+        about: 'lists queues with their message counts, consumers and rates',
         flags: {
           vhost: onlyVhost,
           name: named,
           only: {
             value: 'STATE',
-            about: 'growing, no-consumer, not-empty or unavailable',
+            about: 'only queues in this state: growing, no-consumer, not-empty or unavailable',
             choices: ['growing', 'no-consumer', 'not-empty', 'unavailable'],
           },
           sort: {
@@ -128,7 +137,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       declare: {
         words: 'QUEUE',
-        about: 'makes a durable queue, if it is not there',
+        about: 'creates a durable queue if it does not exist',
         flags: {
           vhost,
           argument,
@@ -136,29 +145,29 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       delete: {
         words: 'QUEUE',
-        about: 'deletes a queue with its messages',
+        about: 'deletes a queue and its messages',
         flags: {
           vhost,
-          'if-empty': { about: 'only if it has no messages' },
-          'if-unused': { about: 'only if it has no consumers' },
+          'if-empty': { about: 'deletes the queue only if it has no messages' },
+          'if-unused': { about: 'deletes the queue only if it has no consumers' },
         },
       },
     },
     examples: [
-      ['queues --sort messages --limit 10', 'the ten fullest'],
-      ['queues --only growing', 'those whose consumers are too slow'],
-      ['queues declare orders --argument x-message-ttl=60000', 'messages live for a minute'],
+      ['queues --sort messages --limit 10', 'the ten queues with the most messages'],
+      ['queues --only growing', 'queues whose consumers are falling behind'],
+      ['queues declare orders --argument x-message-ttl=60000', 'messages expire after one minute'],
     ],
     load: async () => (await import('./commands/queues.ts')).queues,
   },
   streams: {
-    group: 'look',
-    about: 'lists, shows, declares and deletes streams, whose records can be read again',
+    group: 'inspect',
+    about: 'lists, shows, declares and deletes streams (append-only logs)',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows streams: how far back they go, how fast they grow, how far their slowest reader is behind',
+        about: 'lists streams with the age of the oldest record, the publish rate and the lag of the slowest reader',
         flags: {
           vhost: onlyVhost,
           name: named,
@@ -168,35 +177,42 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       show: {
         words: 'STREAM',
-        about: 'shows one stream, its readers and consumer groups, the slowest one first',
+        about: 'shows one stream with its readers and consumer groups, sorted by lag',
         flags: { vhost },
       },
       declare: {
         words: 'STREAM',
-        about: 'makes a stream, if it is not there',
+        about: 'creates a stream if it does not exist',
         flags: {
           vhost,
-          'max-age': { value: 'AGE', about: 'how long it keeps records: 7d, 1h30m, 1M for a month; default: for ever' },
-          'max-bytes': { value: 'BYTES', about: 'removes the oldest records beyond this size: 500MB, 2GiB' },
-          partitions: { value: 'COUNT', about: 'an exchange STREAM, and the streams STREAM-0, STREAM-1 and so on' },
+          'max-age': { value: 'AGE', about: 'the retention time: 7d, 1h30m, 1M for a month; default: forever' },
+          'max-bytes': {
+            value: 'BYTES',
+            about: 'the retention size, above which the oldest records are deleted: 500MB, 2GiB',
+          },
+          partitions: {
+            value: 'COUNT',
+            about:
+              'creates a partitioned stream: an exchange named STREAM and streams named STREAM-0, STREAM-1 and so on',
+          },
         },
       },
       delete: { words: 'STREAM', about: 'deletes a stream with its records and partitions', flags: { vhost } },
     },
     examples: [
-      ['streams declare events --max-age 7D', 'keeps a week'],
+      ['streams declare events --max-age 7D', 'keeps records for a week'],
       ['streams declare orders --partitions 3', ''],
     ],
     load: async () => (await import('./commands/streams.ts')).streams,
   },
   topics: {
-    group: 'look',
-    about: 'lists, shows, makes, changes and deletes topics: streams in partitions, as Kafka has them',
+    group: 'inspect',
+    about: 'lists, shows, creates, changes and deletes Kafka topics (partitioned streams)',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows topics: how large they are, how fast they grow, how long they keep records',
+        about: 'lists topics with their size, publish rate and retention',
         flags: {
           vhost: onlyVhost,
           name: named,
@@ -207,31 +223,31 @@ export const commands: Readonly<Record<string, Command>> = {
       show: { words: 'TOPIC', about: 'shows one topic, its partitions and settings', flags: { vhost } },
       create: {
         words: 'TOPIC',
-        about: 'makes a topic; without flags it has one partition and keeps everything',
+        about: 'creates a topic. By default, the topic has one partition and unlimited retention',
         flags: topicFlags,
       },
       change: {
         words: 'TOPIC',
-        about: 'adds partitions, or changes the settings that the flags name',
+        about: 'adds partitions to a topic or changes its settings',
         flags: { ...topicFlags, unset: { value: 'NAME', about: 'removes a setting', repeats: true } },
       },
       delete: { words: 'TOPIC', about: 'deletes a topic with all its records', flags: { vhost } },
     },
     examples: [
       ['topics create orders --partitions 6 --max-age 30d', ''],
-      ['topics create prices --cleanup compact', 'keeps the latest record of each key'],
+      ['topics create prices --cleanup compact', 'keeps the latest record for each key'],
       ['topics change orders --max-age forever', ''],
     ],
     load: async () => (await import('./commands/topics.ts')).topics,
   },
   groups: {
-    group: 'look',
-    about: "consumer groups of Kafka's clients: who is behind, and where they continue",
+    group: 'inspect',
+    about: 'shows the lag of Kafka consumer groups and resets their offsets',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows groups with their members and topics, and how many records they are behind',
+        about: 'lists consumer groups with their members, topics and lag',
         flags: {
           vhost: onlyVhost,
           name: named,
@@ -241,84 +257,87 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       show: {
         words: 'GROUP',
-        about: 'shows the place of a group in each partition, and its members',
+        about: 'shows the members of a group and its offset in each partition',
         flags: { vhost },
       },
       reset: {
         words: 'GROUP',
         about:
-          'moves a group without members, or a named reader that is not connected, and prints the old and the new ones',
+          'resets the offsets of an empty group or a disconnected named reader, and prints the old and new offsets',
         flags: {
           vhost,
           to: {
             value: 'OFFSET',
-            about: 'earliest, latest, an offset, a time (UTC unless it names a zone), or an age such as 2h',
+            about: 'earliest, latest, an offset, a time (UTC unless you add a time zone), or an age such as 2h',
           },
           topic: {
             value: 'TOPIC',
-            about: 'only this topic, also one that the group has not read; default: all it has read',
+            about: 'only this topic, even if the group has never read it; default: all topics that the group has read',
           },
           partition: { value: 'NUMBER', about: 'only this partition of the topic' },
           protocol: groupProtocol,
-          'dry-run': { about: 'prints the old and the new offsets, and changes nothing' },
+          'dry-run': { about: 'prints the old and new offsets without changing them' },
         },
       },
       delete: {
         words: 'GROUP',
-        about: 'deletes a group without members, or a named reader that is not connected, and its offsets',
+        about: 'deletes an empty group or a disconnected named reader, including its offsets',
         flags: { vhost, protocol: groupProtocol },
       },
     },
     examples: [
-      ['groups --sort lag', 'those that are furthest behind first'],
-      ['groups reset billing --to earliest', 'reads everything again'],
-      ['groups reset billing --to 2h --topic orders', 'from two hours ago on'],
-      ['groups reset billing --to 1h30m --dry-run', 'what that would repeat or skip'],
+      ['groups --sort lag', 'groups with the highest lag first'],
+      ['groups reset billing --to earliest', 'the group reads all records again'],
+      ['groups reset billing --to 2h --topic orders', 'the group resumes from two hours ago'],
+      ['groups reset billing --to 1h30m --dry-run', 'shows how many records would be reread or skipped'],
     ],
     load: async () => (await import('./commands/groups.ts')).groups,
   },
   transactions: {
-    group: 'look',
-    about: "lists and aborts open transactions of Kafka's producers",
+    group: 'inspect',
+    about: 'lists and aborts open Kafka transactions',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows transactions that are open or ending, the oldest first',
+        about: 'lists transactions that are open or completing, oldest first',
         flags: {
           vhost: onlyVhost,
-          topic: { value: 'TOPIC', about: 'only those that write to this topic or stream' },
+          topic: { value: 'TOPIC', about: 'only transactions that write to this topic or stream' },
           limit,
         },
       },
       abort: {
         words: 'ID',
-        about: 'discards the records and offsets of an open transaction; its producer gets an error',
+        about: 'aborts an open transaction and discards its records and offsets; the producer receives an error',
         flags: {
           vhost,
           number: {
             value: 'NUMBER',
-            about: 'only the transaction with this number in the list; default: the one that is open now',
+            about:
+              'aborts the transaction only if it has this number in the list; default: the currently open transaction',
           },
         },
       },
     },
     examples: [
-      ['transactions --topic orders', 'what the readers of a topic wait for'],
-      ['transactions abort billing-1', 'if this producer is gone for good'],
+      ['transactions --topic orders', 'finds transactions that block the consumers of a topic'],
+      ['transactions abort billing-1', 'use this if the producer will never reconnect'],
     ],
-    notes: ['A producer that commits after a restart, as Flink does, loses the records of an aborted transaction.'],
+    notes: [
+      'Some producers, such as Flink, commit their transaction after a restart. If you abort that transaction, its records are lost.',
+    ],
     load: async () => (await import('./commands/transactions.ts')).transactions,
   },
   exchanges: {
-    group: 'look',
+    group: 'inspect',
     about: 'lists, declares and deletes exchanges',
     asksNode: true,
     actions: {
-      list: { words: '', about: 'shows exchanges', flags: { vhost: onlyVhost, name: named, limit } },
+      list: { words: '', about: 'lists exchanges', flags: { vhost: onlyVhost, name: named, limit } },
       declare: {
         words: 'EXCHANGE',
-        about: 'makes a durable exchange, if it is not there',
+        about: 'creates a durable exchange if it does not exist',
         flags: {
           vhost,
           type: { value: 'TYPE', about: 'direct, topic, fanout, headers and so on; default: direct' },
@@ -327,30 +346,30 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       delete: {
         words: 'EXCHANGE',
-        about: 'deletes an exchange with its bindings',
-        flags: { vhost, 'if-unused': { about: 'only if it has no bindings' } },
+        about: 'deletes an exchange and its bindings',
+        flags: { vhost, 'if-unused': { about: 'deletes the exchange only if it has no bindings' } },
       },
     },
     examples: [['exchanges declare events --type topic', '']],
     load: async () => (await import('./commands/exchanges.ts')).exchanges,
   },
   bindings: {
-    group: 'look',
-    about: 'which exchange sends messages to which queue; adds and deletes bindings',
+    group: 'inspect',
+    about: 'lists, adds and deletes bindings',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows bindings, without those of the default exchange',
+        about: 'lists bindings, except the implicit bindings of the default exchange',
         flags: {
           vhost: onlyVhost,
-          queue: { value: 'QUEUE', about: 'only those to this queue' },
-          exchange: { value: 'EXCHANGE', about: 'only those from this exchange' },
+          queue: { value: 'QUEUE', about: 'only bindings to this queue' },
+          exchange: { value: 'EXCHANGE', about: 'only bindings from this exchange' },
         },
       },
       add: {
         words: 'EXCHANGE QUEUE [KEY]',
-        about: 'lets an exchange send messages with this routing key to a queue',
+        about: 'binds a queue to an exchange, with KEY as the routing key',
         flags: { vhost, argument, 'to-exchange': toExchange },
       },
       delete: {
@@ -361,42 +380,45 @@ export const commands: Readonly<Record<string, Command>> = {
     },
     examples: [
       ["bindings add events orders 'order.*'", ''],
-      ['bindings --queue orders', 'where the messages of a queue come from'],
+      ['bindings --queue orders', 'shows which exchanges route to a queue'],
     ],
     load: async () => (await import('./commands/bindings.ts')).bindings,
   },
   audit: {
-    group: 'look',
-    about: 'who did what, from where, and with which result',
+    group: 'inspect',
+    about: 'shows the audit log of logins and management operations',
     asksNode: true,
     actions: {
       '': {
         words: '',
-        about: 'shows the audit log of all nodes, the latest entry first',
+        about: 'shows the audit log of all nodes, newest entry first',
         flags: {
-          user: { value: 'USER', about: 'only what this user did' },
+          user: { value: 'USER', about: 'only entries for this user' },
           login,
-          event: { value: 'EVENT', about: 'only this, such as login or deleteQueue' },
+          event: { value: 'EVENT', about: 'only this event type, such as login or deleteQueue' },
           vhost: onlyVhost,
-          object: { value: 'NAME', about: 'only what concerns this queue, exchange or topic' },
-          since: { value: 'TIME', about: 'only from then on: a time as in the first column, or an age such as 2h' },
-          until: { value: 'TIME', about: 'only up to then' },
-          limit: { value: 'COUNT', about: 'shows so many entries at most, up to 1000; default: 100' },
+          object: { value: 'NAME', about: 'only entries for this queue, exchange or topic' },
+          since: {
+            value: 'TIME',
+            about: 'only entries from this time onward: a time as shown in the first column, or an age such as 2h',
+          },
+          until: { value: 'TIME', about: 'only entries up to this time' },
+          limit: { value: 'COUNT', about: 'the maximum number of entries to show, up to 1000; default: 100' },
         },
       },
     },
     examples: [['audit --user clerk --event deleteQueue', '']],
-    notes: ['audit.bytes.max turns the log on.'],
+    notes: ['To enable the audit log, set audit.bytes.max.'],
     load: async () => (await import('./commands/audit.ts')).audit,
   },
   connections: {
-    group: 'look',
-    about: 'lists the clients, and closes connections',
+    group: 'inspect',
+    about: 'lists and closes client connections',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows the connections of all nodes',
+        about: 'lists the client connections of all nodes',
         flags: {
           vhost: onlyVhost,
           name: named,
@@ -406,68 +428,80 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       close: {
         words: 'CONNECTION',
-        about: 'closes a connection, by its name; what its client held returns to the queues',
-        flags: { reason: { value: 'TEXT', about: 'what the client is told' } },
+        about: 'closes the connection with this name; its unacknowledged messages are requeued',
+        flags: { reason: { value: 'TEXT', about: 'the reason that is sent to the client' } },
       },
     },
     examples: [
-      ['connections --sort received', 'the clients that have sent most'],
+      ['connections --sort received', 'clients that have sent the most data first'],
       ['connections close "127.0.0.1:50000 -> 127.0.0.1:5672"', ''],
     ],
     load: async () => (await import('./commands/connections.ts')).connections,
   },
   top: {
-    group: 'look',
-    about: 'the busiest queues or connections, live',
+    group: 'inspect',
+    about: 'shows a live view of the busiest queues or connections',
     asksNode: true,
     actions: {
       queues: {
         words: '',
-        about: 'shows the queues with the highest rates, until q; without a terminal it prints them once',
+        about:
+          'shows the queues with the highest rates until you press q. If the output is not a terminal, the list is printed once',
         flags: {
           vhost: onlyVhost,
-          sort: { value: 'COLUMN', about: 'name, messages, in, out, bytes or age; default: in' },
+          sort: { value: 'COLUMN', about: 'sorts by name, messages, in, out, bytes or age; default: in' },
           interval,
         },
       },
       connections: {
         words: '',
-        about: 'shows the connections that have sent most, likewise',
-        flags: { sort: { value: 'COLUMN', about: 'name, channels, received or sent; default: received' }, interval },
+        about: 'shows the connections that have sent the most data until you press q',
+        flags: {
+          sort: { value: 'COLUMN', about: 'sorts by name, channels, received or sent; default: received' },
+          interval,
+        },
       },
     },
-    examples: [['top --sort age', 'the queues whose messages wait longest']],
+    examples: [['top --sort age', 'queues with the oldest messages first']],
     load: async () => (await import('./commands/top.ts')).top,
   },
   publish: {
     group: 'messages',
-    about: 'publishes messages, and waits until they are on a majority of disks',
+    about: 'publishes messages and waits until a quorum has written them to disk',
     asksNode: true,
     actions: {
       '': {
         words: 'KEY [BODY]',
         about:
-          'KEY is the name of a queue or a topic; with --exchange it is the routing key. Without BODY the message is read from standard input',
+          'publishes a message. KEY is the name of a queue or topic, or the routing key if you use --exchange. ' +
+          'If you omit BODY, the message is read from standard input',
         flags: {
           exchange: { value: 'NAME', about: 'publishes to an exchange instead of a queue', short: 'e' },
           file: { value: 'FILE', about: 'reads the message from a file', short: 'f' },
-          lines: { about: 'each line of the file or of standard input is a message', short: 'l' },
+          lines: { about: 'publishes each line of the file or of standard input as a separate message', short: 'l' },
           key: {
             value: 'KEY',
-            about: "the key of a record; it chooses the topic's partition, as in Kafka's client for Java",
+            about: 'the record key, which selects the topic partition in the same way as the Kafka Java client',
             short: 'k',
           },
-          'key-separator': { value: 'TEXT', about: 'each message begins with its key, up to this text', short: 'K' },
-          partition: { ...partition, about: 'the partition of a topic; default: by the key, else one by chance' },
+          'key-separator': {
+            value: 'TEXT',
+            about: 'splits each message at this text and uses the first part as the record key',
+            short: 'K',
+          },
+          partition: {
+            ...partition,
+            about: 'the topic partition; default: selected by the key, or at random if there is no key',
+          },
           header: {
             value: 'NAME=VALUE',
-            about: 'a header; a value that is JSON counts as such',
+            about: 'a message header; the value is parsed as JSON if it is valid JSON',
             repeats: true,
             short: 'H',
           },
           property: {
             value: 'NAME=VALUE',
-            about: 'a property: content_type, correlation_id, priority, reply_to, expiration and so on',
+            about: 'a message property: content_type, correlation_id, priority, reply_to, expiration and so on',
             repeats: true,
             short: 'P',
           },
@@ -477,12 +511,13 @@ export const commands: Readonly<Record<string, Command>> = {
     },
     examples: [
       ['publish orders "order 1"', 'one message to the queue "orders"'],
-      ['publish orders --lines < orders.txt', 'each line is a message, in order'],
+      ['publish orders --lines < orders.txt', 'one message per line, in order'],
       ['publish prices --key apples 3.20', 'a record with a key, to a topic'],
       ['publish order.created --exchange events --file order.json -P content_type=application/json', ''],
     ],
     notes: [
-      'Ends with 1 if a message found no queue. If a node fails in between, the error names the line from which on to publish again.',
+      'Exits with status 1 if a message cannot be routed to a queue. If a node fails during the command, the ' +
+        'error reports the line from which to publish again.',
     ],
     load: async () => (await import('./commands/publish.ts')).publish,
   },
@@ -493,47 +528,48 @@ export const commands: Readonly<Record<string, Command>> = {
     actions: {
       '': {
         words: 'QUEUE',
-        about: 'prints messages, which stay as they are; QUEUE may be a topic',
+        about: 'prints messages without removing them. QUEUE can also be a topic',
         flags: {
-          count: { value: 'COUNT', about: 'how many at most; default: 1', short: 'n' },
-          ack: { about: 'takes them out of the queue, once they are printed' },
+          count: { value: 'COUNT', about: 'the maximum number of messages; default: 1', short: 'n' },
+          ack: { about: 'acknowledges the messages after printing them, which removes them from the queue' },
           offset,
           ...messageFlags,
         },
       },
     },
     examples: [
-      ['get orders --count 10 --details', 'looks at ten messages'],
-      ['get prices --key apples --count 100', 'the records of one key in a topic'],
-      ['get orders --ack --json', 'takes one, with its properties'],
+      ['get orders --count 10 --details', 'shows ten messages without removing them'],
+      ['get prices --key apples --count 100', 'shows the topic records with this key'],
+      ['get orders --ack --json', 'removes one message and prints it with its properties'],
     ],
-    notes: ['Ends with 1 if the queue was empty.'],
+    notes: ['Exits with status 1 if the queue is empty.'],
     load: async () => (await import('./commands/receive.ts')).get,
   },
   consume: {
     group: 'messages',
-    about: 'prints messages as they come, and acknowledges them',
+    about: 'prints and acknowledges messages as they arrive',
     asksNode: true,
     actions: {
       '': {
         words: 'QUEUE',
         about:
-          'prints each message and then takes it out of the queue, until Ctrl-C. Of a topic it reads all partitions, from their first records on',
+          'prints and acknowledges each message until you press Ctrl-C. For a topic, the command reads all partitions from the beginning',
         flags: {
-          count: { value: 'COUNT', about: 'ends after so many', short: 'n' },
-          'until-empty': { about: 'ends when no message is ready' },
+          count: { value: 'COUNT', about: 'exits after this number of messages', short: 'n' },
+          'until-empty': { about: 'exits when the queue has no ready messages' },
           offset,
           ...messageFlags,
         },
       },
     },
     examples: [
-      ['consume orders', 'prints bodies, each with a line end'],
-      ['consume orders --until-empty --json > orders.jsonl', 'empties a queue into a file'],
-      ['consume events --offset 1h', 'a stream: the last hour, and what comes'],
+      ['consume orders', 'prints each message body on its own line'],
+      ['consume orders --until-empty --json > orders.jsonl', 'drains a queue into a file'],
+      ['consume events --offset 1h', 'reads the last hour of a stream, then follows new records'],
     ],
     notes: [
-      'A message is acknowledged once the terminal, the file or the pipe behind has taken it. If the reader of the pipe ends, the rest returns to the queue. Other consumers get messages at the same time.',
+      'A message is acknowledged after it has been written to the terminal, file or pipe. If the pipe is ' +
+        'closed, the remaining messages are requeued. Other consumers of the queue continue to receive messages.',
     ],
     load: async () => (await import('./commands/receive.ts')).consume,
   },
@@ -541,31 +577,39 @@ export const commands: Readonly<Record<string, Command>> = {
     group: 'messages',
     about: 'deletes the ready messages of a queue',
     asksNode: true,
-    actions: { '': { words: 'QUEUE', about: 'deletes all messages that no consumer holds', flags: { vhost } } },
+    actions: {
+      '': {
+        words: 'QUEUE',
+        about: 'deletes all messages in a queue, except unacknowledged messages',
+        flags: { vhost },
+      },
+    },
     examples: [['purge orders', '']],
     load: async () => (await import('./commands/queues.ts')).purge,
   },
   find: {
     group: 'messages',
-    about: 'finds messages in a topic or a queue',
+    about: 'searches for messages in a topic or a queue',
     asksNode: true,
     actions: {
       '': {
         words: 'NAME [TEXT]',
-        about: 'shows the messages that have TEXT in their body, and meet all flags. They stay as they are',
+        about:
+          'shows the messages whose body contains TEXT and that match all filter flags. The messages are not removed',
         flags: {
           vhost,
-          key: { value: 'KEY', about: 'the whole key of a record, or routing key' },
-          header: { value: 'NAME[=VALUE]', about: 'a header that the message has' },
-          since: { value: 'TIME', about: 'from this time on, or an age such as 2h' },
-          until: { value: 'TIME', about: 'before this time' },
-          count: { value: 'N', about: 'stops at this many matches; default: 20' },
-          queue: { about: 'NAME is a queue, even if a topic has this name too' },
+          key: { value: 'KEY', about: 'only messages with exactly this record key or routing key' },
+          header: { value: 'NAME[=VALUE]', about: 'only messages with this header' },
+          since: { value: 'TIME', about: 'only messages from this time onward; also accepts an age such as 2h' },
+          until: { value: 'TIME', about: 'only messages from before this time' },
+          count: { value: 'N', about: 'stops after this number of matches; default: 20' },
+          queue: { about: 'treats NAME as a queue, even if a topic has the same name' },
         },
       },
     },
     notes: [
-      'Exit code 1: nothing was found. With --json each match is a line, and the last line tells how far the search got.',
+      'Exits with status 1 if nothing is found. With --json, each match is printed on its own line, and the ' +
+        'last line reports how far the search got.',
     ],
     examples: [
       ['find orders 4711 --since 2h', ''],
@@ -575,13 +619,13 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   replay: {
     group: 'messages',
-    about: 'moves chosen dead letters back to where they died',
+    about: 'sends selected dead letters back to their source queues',
     asksNode: true,
     actions: {
       '': {
         words: 'QUEUE ID...',
-        about: 'moves the messages with these ids, which warren find shows. All others stay',
-        flags: { vhost, to: { value: 'QUEUE', about: 'another queue for all of them' } },
+        about: 'sends the dead letters with these IDs back to their source queues. Use "warren find" to get the IDs',
+        flags: { vhost, to: { value: 'QUEUE', about: 'moves the messages to this queue instead' } },
       },
     },
     examples: [['replay failed-orders 12-345-0 12-377-4', '']],
@@ -589,20 +633,20 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   redrive: {
     group: 'messages',
-    about: 'moves dead letters back to where they died',
+    about: 'sends all dead letters in a queue back to their source queues',
     asksNode: true,
     actions: {
       start: {
         words: 'QUEUE',
-        about: 'moves all messages of a queue. The cluster goes on with it by itself',
+        about: 'starts a background job that sends all dead letters in QUEUE back to their source queues',
         flags: {
           vhost,
-          to: { value: 'QUEUE', about: 'another queue for all of them' },
-          'per-second': { value: 'N', about: 'messages a second; default: 10000' },
+          to: { value: 'QUEUE', about: 'moves the messages to this queue instead' },
+          'per-second': { value: 'N', about: 'the maximum number of messages to move per second; default: 10000' },
         },
       },
-      status: { words: 'QUEUE', about: 'shows how far it is', flags: { vhost } },
-      cancel: { words: 'QUEUE', about: 'moves no further messages', flags: { vhost } },
+      status: { words: 'QUEUE', about: 'shows the progress of the redrive', flags: { vhost } },
+      cancel: { words: 'QUEUE', about: 'cancels the redrive', flags: { vhost } },
     },
     examples: [
       ['redrive start failed-orders --per-second 100', ''],
@@ -612,115 +656,129 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   ...bridgeCommands,
   users: {
-    group: 'change',
-    about: 'users and their tags',
+    group: 'manage',
+    about: 'manages users and their tags',
     asksNode: true,
     actions: {
-      list: { words: '', about: 'shows users with their tags' },
+      list: { words: '', about: 'lists users and their tags' },
       add: {
         words: 'USER [TAG...]',
-        about: 'makes a user; tags are management, policymaker, monitoring, administrator, impersonator',
+        about:
+          'creates a user. The available tags are management, policymaker, monitoring, administrator and impersonator',
         flags: {
-          'new-password-file': { value: 'FILE', about: "a file with the user's password; default: asks for it" },
+          'new-password-file': {
+            value: 'FILE',
+            about: "a file with the user's password; default: prompts for the password",
+          },
           scram,
         },
       },
       password: {
         words: 'USER',
-        about: 'gives a user a new password',
+        about: "changes a user's password",
         flags: {
-          'new-password-file': { value: 'FILE', about: 'a file with the new password; default: asks for it' },
+          'new-password-file': {
+            value: 'FILE',
+            about: 'a file with the new password; default: prompts for the password',
+          },
           scram,
         },
       },
-      tags: { words: 'USER [TAG...]', about: 'gives a user these tags, and no others' },
-      delete: { words: 'USER', about: "deletes a user and ends the user's connections" },
+      tags: { words: 'USER [TAG...]', about: "replaces a user's tags" },
+      delete: { words: 'USER', about: "deletes a user and closes the user's connections" },
     },
     examples: [['users add clerk monitoring --new-password-file clerk.txt', '']],
     load: async () => (await import('./commands/access.ts')).users,
   },
   permissions: {
-    group: 'change',
-    about: 'what users may do in a virtual host',
+    group: 'manage',
+    about: 'manages the permissions of users in virtual hosts',
     asksNode: true,
     actions: {
-      list: { words: '', about: 'shows the permissions of all users', flags: { vhost: onlyVhost } },
+      list: { words: '', about: 'lists the permissions of all users', flags: { vhost: onlyVhost } },
       set: {
         words: 'USER CONFIGURE WRITE READ',
         about:
-          'sets the patterns for the names of queues and exchanges that a user may declare, write to and read from',
+          "sets a user's configure, write and read permissions, as regular expressions that match queue and exchange names",
         flags: { vhost },
       },
-      clear: { words: 'USER', about: "takes a user's permissions away", flags: { vhost } },
+      clear: { words: 'USER', about: "removes a user's permissions in a virtual host", flags: { vhost } },
     },
     examples: [['permissions set clerk "^clerk\\." ".*" ".*" --vhost shop', '']],
     load: async () => (await import('./commands/access.ts')).permissions,
   },
   limits: {
-    group: 'change',
-    about: 'how many connections, messages a second and so on a user or a virtual host may have',
+    group: 'manage',
+    about: 'manages connection, queue and rate limits for users and virtual hosts',
     asksNode: true,
     actions: {
-      list: { words: '', about: 'shows the limits of all users and virtual hosts' },
+      list: { words: '', about: 'lists the limits of all users and virtual hosts' },
       set: {
         words: 'LIMIT VALUE',
         about:
-          'LIMIT is max-connections, max-messages-per-second or max-bytes-per-second; for a user also max-channels, for a virtual host max-queues',
+          'sets a limit. LIMIT is max-connections, max-messages-per-second, max-bytes-per-second, max-channels ' +
+          '(users only) or max-queues (virtual hosts only)',
         flags: limited,
       },
-      clear: { words: 'LIMIT', about: 'takes a limit away', flags: limited },
+      clear: { words: 'LIMIT', about: 'removes a limit', flags: limited },
     },
     examples: [
-      ['limits set max-messages-per-second 1000 --user clerk', 'through all nodes together; publishers beyond it wait'],
+      [
+        'limits set max-messages-per-second 1000 --user clerk',
+        'applies across all nodes; faster publishers are throttled',
+      ],
       ['limits set max-connections 200 --vhost shop', ''],
     ],
     load: async () => (await import('./commands/limits.ts')).limits,
   },
   policies: {
-    group: 'change',
-    about: 'arguments for all queues and exchanges whose names match',
+    group: 'manage',
+    about: 'manages policies, which apply settings to queues and exchanges by name pattern',
     asksNode: true,
     actions: {
       list: {
         words: '',
-        about: 'shows policies',
-        flags: { vhost: onlyVhost, operator: { about: 'operator policies' } },
+        about: 'lists policies',
+        flags: { vhost: onlyVhost, operator: { about: 'lists operator policies instead' } },
       },
       set: {
         words: 'POLICY PATTERN DEFINITION',
-        about: 'makes or changes a policy; DEFINITION is JSON, or NAME=VALUE with commas between several',
+        about: 'creates or updates a policy. DEFINITION is a JSON object or a comma-separated list of NAME=VALUE pairs',
         flags: {
           vhost,
-          priority: { value: 'NUMBER', about: 'the highest one that matches a queue applies; default: 0' },
+          priority: {
+            value: 'NUMBER',
+            about: 'if several policies match, the policy with the highest priority applies; default: 0',
+          },
           'apply-to': {
             value: 'KIND',
             about: 'queues, classic_queues, quorum_queues, streams, exchanges or all; default: all',
             choices: ['queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges', 'all'],
           },
-          operator: { about: 'an operator policy: limits that users cannot exceed' },
+          operator: { about: 'sets an operator policy, which defines limits that users cannot exceed' },
         },
       },
       delete: {
         words: 'POLICY',
         about: 'deletes a policy',
-        flags: { vhost, operator: { about: 'an operator policy' } },
+        flags: { vhost, operator: { about: 'deletes an operator policy' } },
       },
     },
     examples: [['policies set bounded "^orders$" max-length=100000,overflow=reject-publish', '']],
     load: async () => (await import('./commands/policies.ts')).policies,
   },
   vhosts: {
-    group: 'change',
-    about: 'virtual hosts',
+    group: 'manage',
+    about: 'manages virtual hosts',
     asksNode: true,
     actions: {
-      list: { words: '', about: 'shows virtual hosts' },
+      list: { words: '', about: 'lists virtual hosts' },
       add: {
         words: 'VHOST',
-        about: 'makes a virtual host, in which you get all permissions',
-        flags: { description: { value: 'TEXT', about: 'what it is for' } },
+        about: 'creates a virtual host and grants you full permissions in it',
+        flags: { description: { value: 'TEXT', about: 'a description of the virtual host' } },
       },
-      delete: { words: 'VHOST', about: 'deletes a virtual host with everything in it' },
+      delete: { words: 'VHOST', about: 'deletes a virtual host and everything in it' },
     },
     examples: [['vhosts add shop --description "the web shop"', '']],
     load: async () => (await import('./commands/vhosts.ts')).vhosts,
@@ -731,107 +789,14 @@ export const commands: Readonly<Record<string, Command>> = {
   restore: restoreCommand,
   health: {
     group: 'other',
-    about: 'does this node serve clients?',
+    about: 'checks whether a node is serving clients',
     asksNode: true,
-    actions: { '': { words: '', about: 'asks one node; ends with 1 if it does not serve clients' } },
+    actions: { '': { words: '', about: 'checks one node and exits with status 1 if the node is not serving clients' } },
     examples: [['health --http 127.0.0.1:15673', '']],
-    notes: ['Needs no user.'],
+    notes: ['This command does not require a login.'],
     load: async () => (await import('./commands/health.ts')).health,
   },
-  doctor: {
-    group: 'maintain',
-    about: 'checks the cluster: disks, clocks, ports, versions, majorities; what to do',
-    asksNode: true,
-    actions: { '': { words: '', about: 'gives a verdict for each check, and a hint where something is wrong' } },
-    examples: [['doctor', '']],
-    notes: [
-      'Ends with 1 if there is a problem; warnings alone end with 0. The user needs the tag monitoring. Disks are measured by a few small writes.',
-    ],
-    load: async () => (await import('./commands/doctor.ts')).doctor,
-  },
-  drain: {
-    group: 'maintain',
-    about: 'lets other nodes do the work of one, and tells when it can be stopped',
-    asksNode: true,
-    actions: {
-      '': {
-        words: 'NODE',
-        about: 'hands all that a node leads to others, and waits until it can be stopped; its clients stay until then',
-        flags: {
-          end: { about: 'ends the drain: the node leads its share again. A restart does so, too' },
-          wait: { value: 'SECONDS', about: 'waits so long at most; default: 60' },
-        },
-      },
-    },
-    examples: [
-      ['drain n2 && ssh n2 systemctl restart warren', 'restarts a node when nothing depends on it'],
-      ['drain n2 --end', ''],
-    ],
-    notes: ['Ends with 1 if the node cannot be stopped yet, and says why: another node is down, or has not caught up.'],
-    load: async () => (await import('./commands/drain.ts')).drain,
-  },
-  cluster: {
-    group: 'maintain',
-    about: 'the nodes: status, join, leave, replace, replication',
-    asksNode: true,
-    actions: {
-      status: { words: '', about: 'shows the nodes, their replicas and leaderships, and shards that are moving' },
-      join: { words: '[NAME]', about: 'tells how to start a node that joins the cluster' },
-      leave: {
-        words: 'NODE',
-        about: 'removes a node for good: its replicas move to other nodes, then its process ends',
-        flags: { force: { about: 'also if every message then has a single copy' } },
-      },
-      replace: {
-        words: 'NODE [NAME]',
-        about: 'tells how to start a node that takes the place of another, also of a dead one',
-      },
-      replication: {
-        words: '[COUNT]',
-        about: 'gives each queue and stream COUNT replicas: 1, 3, 5 or 7. Without COUNT: the value, and the progress',
-        flags: {
-          wait: { value: 'SECONDS', about: 'waits so long for all shards to follow, and ends with 1 if they have not' },
-          force: { about: 'also if every message then has a single copy' },
-        },
-      },
-    },
-    examples: [
-      ['cluster leave n2', ''],
-      ['cluster replication 5 --wait 1h', 'five nodes then survive the loss of two'],
-    ],
-    notes: ["NODE is a node's name or number. NAME is a name that no node of the cluster ever had."],
-    load: async () => (await import('./commands/cluster.ts')).cluster,
-  },
-  upgrade: {
-    group: 'maintain',
-    about: 'where an upgrade stands; holds it, so that nodes can go back, and finishes it',
-    asksNode: true,
-    actions: {
-      status: { words: '', about: 'shows the release of each node, whether nodes can go back, and the hold' },
-      hold: {
-        words: '',
-        about: 'keeps new features off after the last node is replaced, so that each node can still go back',
-        flags: {
-          hours: {
-            value: 'COUNT',
-            about: 'the hold ends once all nodes have run the new release so long; default: 24',
-          },
-        },
-      },
-      finish: {
-        words: '',
-        about: 'ends the hold: once all nodes are replaced, new features begin and no node can go back',
-      },
-    },
-    examples: [
-      ['upgrade hold --hours 48', 'before the first node is replaced'],
-      ['upgrade finish', 'when the new release has proved itself'],
-    ],
-    notes: [
-      'Each start of a node, and each new hold, lets the hours begin again. Works with nodes of release 0.2 too.',
-    ],
-    load: async () => (await import('./commands/upgrade.ts')).upgrade,
-  },
+  ...maintenanceCommands,
   rebuild: {
     group: 'other',
     about: "rebuilds a node's replica of a Raft group from its peers",
@@ -840,19 +805,20 @@ export const commands: Readonly<Record<string, Command>> = {
       '': {
         words: 'GROUP',
         about:
-          "deletes one node's replica of a group, and gets it again from the other nodes. GROUP is meta, or shard-1 and so on",
+          "deletes one node's replica of a Raft group and copies it again from the other nodes. GROUP is meta, or a shard such as shard-1",
       },
     },
-    examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'the replica of that node']],
+    examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica on the node at that address']],
     notes: [
-      'For a halted replica: "warren health" lists these with the reason. Refused unless another node leads the group and all others can be reached.',
+      'Use this command for a halted replica; "warren health" lists halted replicas and the cause. The request ' +
+        "is rejected unless another node is the group's leader and all other nodes are reachable.",
     ],
     load: async () => (await import('./commands/rebuild.ts')).rebuild,
   },
   completion: {
     group: 'other',
-    about: 'completion of these commands for a shell',
-    actions: { '': { words: 'SHELL', about: 'prints what bash, zsh or fish reads to complete commands and flags' } },
+    about: 'prints a shell completion script',
+    actions: { '': { words: 'SHELL', about: 'prints the completion script for bash, zsh or fish' } },
     examples: [
       ['completion bash >> ~/.bashrc', ''],
       ['completion zsh >> ~/.zshrc', ''],
@@ -862,7 +828,7 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   version: {
     group: 'other',
-    about: 'the version of Warren; with flags, or at a terminal, that of each node',
+    about: 'prints the Warren version; with any flag or in a terminal, also prints the version of each node',
     asksNode: true,
     actions: { '': { words: '', about: '' } },
     examples: [],

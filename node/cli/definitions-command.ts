@@ -4,26 +4,31 @@ import type { Command } from './command.ts';
 import { onlyVhost } from './vhost-flags.ts';
 
 export const definitionsCommand: Command = {
-  group: 'change',
-  about: 'saves and restores queues, exchanges, bindings, users and policies',
+  group: 'manage',
+  about: 'exports and imports queues, exchanges, bindings, users and policies',
   asksNode: true,
   actions: {
     export: {
       words: '[FILE]',
-      about: 'writes all definitions to a file or to standard output; no messages or access keys',
+      about: 'writes all definitions to a file or to standard output. Messages and access keys are not included',
       flags: {
         vhost: onlyVhost,
-        secrets: { about: 'with the secrets of bridges, which a backup needs' },
-        paused: { about: 'marks all bridges as paused, for a cluster that runs beside this one' },
+        secrets: {
+          about: 'includes the secrets of pushes, shovels and federation upstreams, which you need to restore them',
+        },
+        paused: {
+          about:
+            'marks all pushes, shovels and upstreams as paused, for import into a cluster that runs alongside this cluster',
+        },
       },
     },
     import: {
       words: 'FILE',
       about:
-        'takes definitions from a file, also one of RabbitMQ; -: standard input. Nothing changes if something in it is wrong',
+        'imports definitions from a Warren or RabbitMQ export; use - to read standard input. If the file has an error, nothing is changed',
       flags: {
-        vhost: { value: 'VHOST', about: 'takes everything into this virtual host' },
-        'skip-unsupported': { about: 'leaves out what Warren does not have' },
+        vhost: { value: 'VHOST', about: 'imports everything into this virtual host' },
+        'skip-unsupported': { about: 'skips definitions that Warren does not support' },
       },
     },
   },

@@ -46,9 +46,9 @@ async function askCluster(http: string, milliseconds: number): Promise<ClusterVi
     const response = await fetch(`http://${http}/cluster`, { signal: AbortSignal.timeout(milliseconds) });
     if (response.status !== 200) return `${http}: ${await reasonOf(response)}`;
     const view = (await response.json()) as ClusterView;
-    return Array.isArray(view?.nodes) ? view : `${http}: answers, but is not a Warren node`;
+    return Array.isArray(view?.nodes) ? view : `${http} responded, but is not a Warren node`;
   } catch (error) {
-    return `no answer from ${http}: ${wordsOf(error)}`;
+    return `no response from ${http}: ${wordsOf(error)}`;
   }
 }
 
@@ -68,4 +68,5 @@ export async function reasonOf(response: Response): Promise<string> {
   return reason ?? reasons?.join('; ') ?? error ?? `status ${response.status}`;
 }
 
-export const startHint = '"warren start" starts a cluster here; --http HOST:PORT names a node of another one';
+export const startHint =
+  'Run "warren start" to start a local cluster, or use --http HOST:PORT to connect to another cluster';

@@ -13,7 +13,7 @@ export function generalHelp(): string {
     return rows.map((row, at) => `${(at === 0 ? group : '').padEnd(8)}  ${row}`);
   });
   return [
-    'usage: warren COMMAND     (where npm installed it: npx warren COMMAND). "warren COMMAND --help" has flags and examples.',
+    'usage: warren COMMAND (or npx warren COMMAND). Run "warren COMMAND --help" for flags and examples.',
     ...lines,
   ].join('\n');
 }
@@ -35,7 +35,7 @@ export function commandHelp(name: string, command: Command, isShort = false): st
         ]
       : [
           [`usage: warren ${name} [ACTION] [FLAGS]`],
-          wrapped(`${sentence(about)}${first === '' ? '' : ` Without an action: ${first}.`}`),
+          wrapped(`${sentence(about)}${first === '' ? '' : ` The default action is ${first}.`}`),
           ...all.map(([action, { words, about: what, flags }]) => [
             usageOf(action, words),
             ...wrapped(sentence(what)).map((line) => `  ${line}`),
@@ -43,7 +43,7 @@ export function commandHelp(name: string, command: Command, isShort = false): st
           ]),
         ];
   sections.push(
-    asksNode === true && !isShort ? ['Which node, and as whom:', ...flagLines(nodeFlags)] : [],
+    asksNode === true && !isShort ? ['Connection and login:', ...flagLines(nodeFlags)] : [],
     isShort ? [] : flagLines(commonFlags(command)),
     notes.flatMap((note) => wrapped(note)),
     examples.length === 0 ? [] : ['Examples:', ...pairs(examples.map(([text, what]) => [`warren ${text}`, what]))],

@@ -5,16 +5,21 @@ import { endFlags, otherFlags } from './migrate/flags.ts';
 import { onlyVhost } from './vhost-flags.ts';
 
 export const migrateCommand: Command = {
-  group: 'change',
-  about: 'brings a running RabbitMQ over: definitions, then the waiting messages',
+  group: 'manage',
+  about: 'migrates definitions and queued messages from a running RabbitMQ broker',
   asksNode: true,
   actions: {
     '': {
       words: 'RABBITMQ [FILE...]',
       about:
-        'RABBITMQ is the address of its management API. Messages keep their order in each queue, and leave RabbitMQ once this cluster has them. Runs until no message waits there and its last client has gone; it can be stopped and started again',
+        'migrates definitions and messages from RabbitMQ. RABBITMQ is the address of its management API. ' +
+        'Messages keep their order within each queue, and are removed from RabbitMQ once Warren has stored ' +
+        'them. The command runs until RabbitMQ has no messages and no clients. You can stop it and run it again ' +
+        'at any time',
       flags: {
-        check: { about: 'changes nothing, and reports what will move, behave differently or cannot move' },
+        check: {
+          about: 'reports what will move, what will behave differently and what cannot move, without changing anything',
+        },
         ...otherFlags,
         vhost: onlyVhost,
         ...endFlags,
@@ -28,9 +33,13 @@ export const migrateCommand: Command = {
     ['migrate https://rabbit:15671 --vhost shop --once', ''],
   ],
   notes: [
-    'With --check, RABBITMQ and each FILE can be exported definitions, a rabbitmq.conf or enabled_plugins. Without --http the check uses a temporary node. It ends with 1 if something cannot move.',
-    'Move the consumers first, then the publishers. The messages of a queue move once it has no consumer there. What is here already stays as it is.',
-    'Ends with 0 only if every queue there was counted and is empty, and this cluster has all definitions. Otherwise it names what is left.',
+    'With --check, RABBITMQ and each FILE can be a definitions export, a rabbitmq.conf or an enabled_plugins ' +
+      'file. Without --http, the check runs against a temporary node. It exits with status 1 if something cannot ' +
+      'be migrated.',
+    "Switch your consumers to Warren first, then your publishers. A queue's messages are moved once the queue " +
+      'has no consumers on RabbitMQ. Definitions that already exist on Warren are not changed.',
+    'Exits with status 0 only if every RabbitMQ queue was verified to be empty and Warren has all definitions. ' +
+      'Otherwise the command lists what was not migrated.',
   ],
   load: async () => (await import('./commands/migrate.ts')).migrate,
 };

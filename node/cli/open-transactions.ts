@@ -13,6 +13,8 @@ export async function noteOpenTransaction({ api, vhost, words: [topic], printer 
   const id = list?.items[0]?.id;
   if (id !== undefined)
     printer.note(
-      printable(`the transaction of '${id}' holds back the records after its beginning: see "warren transactions"`),
+      printable(
+        `the open transaction of '${id}' blocks the records that were written after it began: see "warren transactions"`,
+      ),
     );
 }

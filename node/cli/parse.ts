@@ -16,19 +16,26 @@ export interface Parsed {
 export const nodeFlags: Flags = {
   http: {
     value: 'HOST:PORT',
-    about: 'the HTTP port of any node, or a URL; default: the cluster that runs on this machine',
+    about: 'the HTTP address or URL of any node; default: the cluster running on this machine',
   },
-  user: { value: 'NAME', about: 'default: guest', short: 'u' },
-  password: { value: 'TEXT', about: 'other users of this machine can read it in the list of processes', short: 'p' },
-  'password-file': { value: 'FILE', about: 'a file with the password in its first line' },
-  'ca-file': { value: 'FILE', about: 'the certificates to trust with https, if they are not public ones' },
+  user: { value: 'NAME', about: 'the user to log in as; default: guest', short: 'u' },
+  password: {
+    value: 'TEXT',
+    about: 'the password; other users of this machine can see it in the process list',
+    short: 'p',
+  },
+  'password-file': { value: 'FILE', about: 'a file with the password on the first line' },
+  'ca-file': {
+    value: 'FILE',
+    about: 'a file with the CA certificates to trust for HTTPS, if the node uses a private CA',
+  },
 };
-const jsonFlag: Flags = { json: { about: 'prints JSON for programs' } };
+const jsonFlag: Flags = { json: { about: 'prints the output as JSON' } };
 
 /** Flags that all actions of a command have. */
 export const commonFlags = ({ asksNode }: Command): Flags => ({
   ...(asksNode === true ? jsonFlag : {}),
-  help: { about: 'shows this text', short: 'h' },
+  help: { about: 'shows this help', short: 'h' },
 });
 
 export const flagsOf = (command: Command, action: Action): Flags => ({
@@ -46,7 +53,7 @@ export function wordsAllowed({ words }: Action): readonly [min: number, max: num
 
 /** Throws a usage error. `name`: the command's. */
 export function parseCall(name: string, command: Command, args: readonly string[]): Parsed {
-  const help = `"warren ${name} --help" shows how`;
+  const help = `see "warren ${name} --help"`;
   const names = Object.keys(command.actions);
   // Flags may come before the action, and which flags there are depends on it.
   const all = Object.assign({}, ...Object.values(command.actions).map((action) => flagsOf(command, action))) as Flags;
@@ -66,14 +73,14 @@ export function parseCall(name: string, command: Command, args: readonly string[
   const flags = flagsOf(command, spec);
   const full = action === '' ? name : `${name} ${action}`;
   for (const flag of Object.keys(values))
-    if (flags[flag] === undefined) throw usageError(`${full}: --${flag} has no meaning here: ${help}`);
+    if (flags[flag] === undefined) throw usageError(`${full}: --${flag} is not valid for this action: ${help}`);
   for (const [flag, value] of Object.entries(values)) checkValue(flag, flags[flag]!, value);
   const [min, max] = wordsAllowed(spec);
   if (words.length < min) {
     const missing = spec.words.split(' ').filter((word) => !word.startsWith('['))[words.length];
     throw usageError(`${full}: ${missing} is missing: ${help}`);
   }
-  if (words.length > max) throw usageError(`${full}: unexpected "${words[max]}": ${help}`);
+  if (words.length > max) throw usageError(`${full}: unexpected argument "${words[max]}": ${help}`);
   checkNames(full, spec, words);
   return { action, words, given: givenOf(values) };
 }
@@ -87,7 +94,7 @@ function checkNames(command: string, { words: spec }: Action, words: readonly st
   words.forEach((word, at) => {
     const name = all[Math.min(at, all.length - 1)]!;
     if (word === '' && !mayBeEmpty.has(name))
-      throw usageError(`${command}: ${name.replace(/[[\].]/g, '')} is empty: is a variable unset?`);
+      throw usageError(`${command}: ${name.replace(/[[\].]/g, '')} is empty. Check for an unset shell variable`);
   });
 }
 
@@ -134,7 +141,7 @@ const flagNames = new Set(['VHOST', 'QUEUE', 'EXCHANGE']);
 
 function checkValue(name: string, { value: kind = '', choices }: Flag, value: unknown): void {
   if (flagNames.has(kind) && [value].flat().includes(''))
-    throw usageError(`--${name} is empty: is a variable unset? Without the flag, its default applies`);
+    throw usageError(`--${name} is empty. Check for an unset shell variable, or omit the flag to use its default`);
   for (const one of [value].flat())
     if (choices !== undefined && !choices.includes(one as string))
       throw usageError(`--${name} "${one}": must be one of ${choices.join(', ')}`);
@@ -158,7 +165,7 @@ function givenOf(values: Values): Given {
       const value = text(flag);
       if (value === undefined) return usual;
       const number = /^[0-9]{1,15}$/.test(value) ? Number(value) : unit === undefined ? null : countIn(unit, value);
-      if (typeof number === 'string') throw usageError(`--${flag} is '${value}', and ${number}`);
+      if (typeof number === 'string') throw usageError(`invalid --${flag} '${value}': ${number}`);
       if (number !== null && Number.isInteger(number) && number >= min && number <= max) return number;
       throw usageError(
         `--${flag} "${value}": must be a whole number from ${min} to ${max}${unit === undefined ? '' : `, in ${unit}`}`,

@@ -24,7 +24,8 @@ export function chosenPartition({ given, words }: Call, topic: TopicPartitions |
   const number = given.whole('partition', 0, 0, 1e9);
   const chosen = topic?.partitions[number];
   if (chosen !== undefined) return chosen;
-  const why = topic === null ? 'it is no topic' : `it has ${countOf(topic.partitions.length, 'partition')}, from 0 on`;
+  const why =
+    topic === null ? 'it is not a topic' : `it has ${countOf(topic.partitions.length, 'partition')}, numbered from 0`;
   throw new CommandError(`'${words[0]}' has no partition ${number}: ${why}`);
 }
 

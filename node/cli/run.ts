@@ -79,7 +79,7 @@ async function openApi(
   const authorities = given.text('ca-file');
   const trusted = authorities === undefined ? undefined : readFile('ca-file', authorities);
   if (http === undefined && which === 'named')
-    throw usageError('--http HOST:PORT must name the node: this command changes that one alone');
+    throw usageError('--http HOST:PORT is required, because this command changes one specific node');
   const login = await readLogin(action, given, environment);
   return new Api(readAddress(http ?? (await findHere(local(), which, printer))), login, trusted);
 }
@@ -97,12 +97,12 @@ async function withPassword(user: string, given: Given, environment: Environment
   const file = given.text('password-file');
   const password = given.text('password');
   if (file !== undefined && password !== undefined)
-    throw usageError('--password and --password-file: give one of them');
+    throw usageError('--password and --password-file cannot be used together');
   if (file !== undefined) return { user, password: readSecretFile('password-file', file) };
   const known = password ?? variable(environment, 'PASSWORD') ?? (user === 'guest' ? 'guest' : undefined);
   if (known !== undefined) return { user, password: known };
-  const otherwise = `user '${user}' needs a password: --password-file FILE, or the variable WARREN_CLI_PASSWORD`;
-  return { user, password: await askSecret(`Password of ${user}`, otherwise) };
+  const otherwise = `user '${user}' needs a password: use --password-file FILE or set WARREN_CLI_PASSWORD`;
+  return { user, password: await askSecret(`Password for ${user}`, otherwise) };
 }
 
 /** Returns the address of a cluster of this machine. */
@@ -112,8 +112,8 @@ async function findHere(local: readonly (readonly string[])[], which: Which, pri
   if (first === undefined) throw new CommandError(`${errors.join('; ')}. ${startHint}`, CommandExit.noAnswer);
   if (others.length === 0) return first.http;
   const choices = found.map(({ http }) => `--http ${http}`);
-  const many = `${found.length} clusters run on this machine`;
-  if (which !== 'any') throw usageError(`${many}: add ${choices.join(' or ')} to say which you mean`);
-  printer.note(`${many}. This is ${first.http}; for another add ${choices.slice(1).join(' or ')}\n`);
+  const many = `${found.length} clusters are running on this machine`;
+  if (which !== 'any') throw usageError(`${many}: add ${choices.join(' or ')} to select one`);
+  printer.note(`${many}. Showing ${first.http}; to select another cluster, add ${choices.slice(1).join(' or ')}\n`);
   return first.http;
 }

@@ -9,7 +9,7 @@ export function readSecretFile(flag: string, path: string): string {
   const content = decodeText(readFile(flag, path));
   if (!content.ok) throw usageError(`--${flag} ${path}: ${content.error}`);
   const [line = ''] = content.value.split(/\r\n|\r|\n/, 1);
-  if (line === '') throw usageError(`--${flag} ${path}: its first line is empty`);
+  if (line === '') throw usageError(`--${flag} ${path}: the first line of the file is empty`);
   return line;
 }
 
@@ -18,7 +18,7 @@ export function readFile(flag: string, path: string): Buffer {
     return readFileSync(path);
   } catch (error) {
     const name = flag === '' ? path : `--${flag} ${path}`;
-    throw usageError(`${name}: cannot be read (${(error as NodeJS.ErrnoException).code})`);
+    throw usageError(`cannot read ${name} (${(error as NodeJS.ErrnoException).code})`);
   }
 }
 
@@ -43,7 +43,7 @@ export async function askSecret(question: string, otherwise: string): Promise<st
         typedAhead = text.slice(at).replace(/^[\r\n]+/, '');
         return true;
       }
-      if (character === '\u0003') throw new CommandError('nothing was done');
+      if (character === '\u0003') throw new CommandError('canceled: nothing was changed');
       typed = character === '\u007f' || character === '\b' ? [...typed].slice(0, -1).join('') : typed + character;
     }
     return false;

@@ -8,58 +8,81 @@ export const uriFlags = (field: string, about: string): Flags => ({
   [field]: { value: 'URI', about: `${about}: amqp://USER:PASSWORD@HOST/VHOST`, repeats: true },
   [`${field}-file`]: {
     value: 'FILE',
-    about: 'a file with that URI, so that no list of processes shows its password',
+    about: 'a file with that URI, which keeps the password out of the process list',
     repeats: true,
   },
 });
 
 const remoteFlags: Flags = {
-  'reconnect-delay': { value: 'SECONDS', about: 'the longest time between two tries to connect; default: 5' },
-  'trust-user-id': { about: 'messages keep their user_id between brokers' },
+  'reconnect-delay': { value: 'SECONDS', about: 'the maximum delay between connection attempts; default: 5' },
+  'trust-user-id': { about: 'preserves the user_id property of messages forwarded between brokers' },
 };
 
 /** Each sets the field of its name. */
 export const shovelFieldFlags: Flags = {
-  'src-queue': { value: 'QUEUE', about: 'the queue or stream to read' },
-  'src-exchange': { value: 'EXCHANGE', about: "or an exchange, through a queue of the shovel's own" },
-  'src-exchange-key': { value: 'KEY', about: 'the binding key for that exchange' },
-  'src-address': { value: 'ADDRESS', about: 'or the address to read by AMQP 1.0, such as /queues/orders' },
-  'src-queue-args': pairs('an argument for declaring a missing source'),
-  'src-predeclared': { about: 'waits for a missing source, and does not declare it' },
-  'src-consumer-args': pairs('such as x-stream-offset=first'),
-  'src-prefetch-count': { value: 'COUNT', about: 'messages that the shovel holds at a time; default: 1000' },
-  'src-delete-after': { value: 'COUNT', about: 'ends after so many messages; queue-length: after those that wait now' },
-  'dest-queue': { value: 'QUEUE', about: 'the queue or stream to fill' },
-  'dest-exchange': { value: 'EXCHANGE', about: "or the exchange to publish to; default: each message's own" },
-  'dest-exchange-key': { value: 'KEY', about: "the routing key; default: each message's own" },
-  'dest-address': { value: 'ADDRESS', about: 'or the address to send to by AMQP 1.0' },
-  'dest-queue-args': pairs('an argument for declaring a missing destination'),
-  'dest-predeclared': { about: 'waits for a missing destination, and does not declare it' },
-  'dest-publish-properties': pairs('a property to set, such as delivery_mode=2'),
+  'src-queue': { value: 'QUEUE', about: 'the source queue or stream' },
+  'src-exchange': {
+    value: 'EXCHANGE',
+    about: 'the source exchange, instead of a queue; the shovel binds its own queue to the exchange',
+  },
+  'src-exchange-key': { value: 'KEY', about: 'the binding key for the source exchange' },
+  'src-address': { value: 'ADDRESS', about: 'the AMQP 1.0 source address, instead of a queue, such as /queues/orders' },
+  'src-queue-args': pairs('an argument for declaring the source queue if it does not exist'),
+  'src-predeclared': { about: 'waits for the source to exist instead of declaring it' },
+  'src-consumer-args': pairs('a consumer argument, such as x-stream-offset=first'),
+  'src-prefetch-count': { value: 'COUNT', about: 'the maximum number of unacknowledged messages; default: 1000' },
+  'src-delete-after': {
+    value: 'COUNT',
+    about:
+      'deletes the shovel after this number of messages; queue-length means the number of messages now in the queue',
+  },
+  'dest-queue': { value: 'QUEUE', about: 'the destination queue or stream' },
+  'dest-exchange': {
+    value: 'EXCHANGE',
+    about: "the destination exchange, instead of a queue; default: each message's original exchange",
+  },
+  'dest-exchange-key': {
+    value: 'KEY',
+    about: "the routing key to publish with; default: each message's original routing key",
+  },
+  'dest-address': { value: 'ADDRESS', about: 'the AMQP 1.0 destination address, instead of a queue' },
+  'dest-queue-args': pairs('an argument for declaring the destination queue if it does not exist'),
+  'dest-predeclared': { about: 'waits for the destination to exist instead of declaring it' },
+  'dest-publish-properties': pairs('a message property to set, such as delivery_mode=2'),
   'dest-add-forward-headers': { about: 'adds the header x-shovelled' },
   'dest-add-timestamp-header': { about: 'adds the header x-shovelled-timestamp' },
   'dest-unroutable': {
     value: 'ACTION',
-    about: 'wait or drop, if the exchange has no queue for a message; default: wait',
+    about: 'what to do when the exchange cannot route a message: wait or drop; default: wait',
     choices: ['wait', 'drop'],
   },
   ...remoteFlags,
-  'max-hops': { value: 'COUNT', about: 'shovels between brokers that a message may pass; 0: any; default: 32' },
-  paused: { about: 'the shovel moves nothing until it is resumed' },
+  'max-hops': {
+    value: 'COUNT',
+    about:
+      'the maximum number of broker-to-broker shovels that a message may pass through; 0 means no limit; default: 32',
+  },
+  paused: { about: 'pauses the shovel, so that it moves nothing until you resume it' },
 };
 
 export const upstreamFieldFlags: Flags = {
-  queue: { value: 'QUEUE', about: 'the queue there; default: that of the same name' },
-  exchange: { value: 'EXCHANGE', about: 'the exchange there; default: that of the same name' },
-  'prefetch-count': { value: 'COUNT', about: 'messages that a link holds at a time; default: 1000' },
+  queue: { value: 'QUEUE', about: 'the upstream queue; default: the name of the local queue' },
+  exchange: { value: 'EXCHANGE', about: 'the upstream exchange; default: the name of the local exchange' },
+  'prefetch-count': { value: 'COUNT', about: 'the maximum number of unacknowledged messages per link; default: 1000' },
   ...remoteFlags,
-  'max-hops': { value: 'COUNT', about: 'links of exchanges that a message may pass; default: 1' },
+  'max-hops': {
+    value: 'COUNT',
+    about: 'the maximum number of exchange links that a message may pass through; default: 1',
+  },
   'queue-type': {
     value: 'TYPE',
-    about: "of the queue that an exchange's link has there; default: classic",
+    about: 'the type of the queue that an exchange link declares on the upstream broker; default: classic',
     choices: ['classic', 'quorum'],
   },
-  expires: { value: 'MILLISECONDS', about: 'that queue is deleted after this time without its link' },
-  'message-ttl': { value: 'MILLISECONDS', about: 'its messages expire after this time' },
-  paused: { about: 'the links move nothing until the upstream is resumed' },
+  expires: {
+    value: 'MILLISECONDS',
+    about: "deletes an exchange link's upstream queue after the link has been disconnected for this time",
+  },
+  'message-ttl': { value: 'MILLISECONDS', about: "the message TTL in an exchange link's upstream queue" },
+  paused: { about: 'pauses the upstream, so that its links move nothing until you resume it' },
 };

@@ -84,7 +84,7 @@ export class HttpTransport implements MessageTransport {
     const after = messages.slice(half);
     return before.every((outcome) => outcome === 'confirmed')
       ? [...before, ...(await this.publish(exchange, after))]
-      : [...before, ...after.map(() => ({ problem: 'it was not sent' }))];
+      : [...before, ...after.map(() => ({ problem: 'the message was not sent' }))];
   }
 
   async look(queue: string, count: number): Promise<readonly IncomingMessage[]> {
@@ -125,7 +125,7 @@ export class HttpTransport implements MessageTransport {
 }
 
 function outcomeOf(row: unknown): Outcome {
-  const { routed, reason = 'the node did not say why' } = row as {
+  const { routed, reason = 'the node gave no reason' } = row as {
     readonly routed?: boolean;
     readonly reason?: string;
   };

@@ -23,14 +23,15 @@ export function readMaxAge(flag: string, text: string): string {
   const age = readAge(text);
   const argument = typeof age === 'number' ? maxAgeOf(text, age) : null;
   if (argument !== null) return argument;
-  const problem = typeof age === 'number' ? 'not one or more whole seconds' : (age ?? `not ${agesAllowed}`);
-  throw new CommandError(`--${flag} is '${text}', and ${problem}`);
+  const problem =
+    typeof age === 'number' ? 'expected a whole number of seconds, at least 1' : (age ?? `expected ${agesAllowed}`);
+  throw new CommandError(`invalid --${flag} '${text}': ${problem}`);
 }
 
 export function readBytes(flag: string, text: string): number {
   // People write the largest number of 64 bits for "no limit".
   const bytes = /^\d{1,19}$/.test(text) ? Number(text) : readSize(text);
-  if (bytes === null) throw new CommandError(`--${flag} is '${text}', and not ${sizesAllowed}`);
+  if (bytes === null) throw new CommandError(`invalid --${flag} '${text}': expected ${sizesAllowed}`);
   return bytes;
 }
 
@@ -38,7 +39,7 @@ export function readBytes(flag: string, text: string): number {
 export function placeText(text: string, printer: Pick<Printer, 'note'>): string {
   const isZoneless = /^\d{4}-\d\d-\d\d([ T][\d:.]+)?$/i.test(text);
   if (isZoneless && new Date().getTimezoneOffset() !== 0)
-    printer.note(`'${text}' counts as UTC: add a zone, such as +01:00, for another one`);
+    printer.note(`'${text}' is interpreted as UTC. For another time zone, add an offset such as +01:00`);
   return text;
 }
 

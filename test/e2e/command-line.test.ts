@@ -70,11 +70,11 @@ test('an administrator limits another user, and finds that in the audit log', as
 describe('queues and messages', () => {
   test('a queue is declared, found, shown and deleted', async () => {
     expect(await warren('queues declare tasks --argument x-max-length=5')).toMatchObject({ code: 0 });
-    expect((await warren('queues declare tasks --argument x-max-length=5')).out).toContain('was there already');
+    expect((await warren('queues declare tasks --argument x-max-length=5')).out).toContain('already exists');
     const [found] = await json<{ name: string; arguments: object }[]>('queues --name task');
     expect(found).toMatchObject({ name: 'tasks', arguments: { 'x-max-length': 5 } });
     expect((await warren('queues show tasks')).out).toContain('{"x-max-length":5}');
-    expect((await warren('queues delete tasks --if-empty')).out).toBe("queue 'tasks' is deleted\n");
+    expect((await warren('queues delete tasks --if-empty')).out).toBe("queue 'tasks' deleted\n");
     expect(await warren('queues --name task')).toMatchObject({ code: 0, out: 'no queues\n' });
     expect(await warren('queues delete tasks')).toMatchObject({
       code: 1,
@@ -106,14 +106,14 @@ describe('queues and messages', () => {
     expect((await warren('get orders --ack')).out).toBe('order 1\n');
     expect(await warren('get orders')).toEqual({ code: 1, out: '', errors: "queue 'orders' is empty\n" });
     await warren('publish orders x');
-    expect((await warren('purge orders')).out).toBe("queue 'orders' is purged of 1 message\n");
+    expect((await warren('purge orders')).out).toBe("queue 'orders' purged: 1 message deleted\n");
     expect((await warren('redrive start orders')).out).toBe(
       "the redrive of queue 'orders' is done: 0 of 0 messages moved\n",
     );
     expect((await warren('redrive cancel orders')).code).toBe(1);
     expect(await warren('publish nowhere x')).toMatchObject({
       code: 1,
-      errors: expect.stringContaining("no queue 'nowhere'"),
+      errors: expect.stringContaining("queue 'nowhere' does not exist"),
     });
   });
 
@@ -132,13 +132,13 @@ describe('queues and messages', () => {
     expect((await warren('get marked --count 5')).out).toBe('one\ntwo\n');
     writeFileSync(join(folder, 'wide'), '\ufeffone\r\ntwo\r\n', 'utf16le');
     const refused = await warren(`publish marked --lines --file ${join(folder, 'wide')}`);
-    expect(refused).toMatchObject({ code: 2, errors: expect.stringContaining('save it as UTF-8') });
+    expect(refused).toMatchObject({ code: 2, errors: expect.stringContaining('Save the input as UTF-8') });
   });
 
   test('a line without a queue is named, with what is confirmed', async () => {
     expect(await warren('publish nowhere --lines', 'a\nb\n')).toMatchObject({
       code: 1,
-      errors: expect.stringMatching(/^warren: line 1 was not published: there is no queue 'nowhere'/),
+      errors: expect.stringMatching(/^warren: line 1 was not published: queue 'nowhere' does not exist/),
     });
   });
 
@@ -149,7 +149,7 @@ describe('queues and messages', () => {
     expect((await warren(`publish broken --lines --file ${join(folder, 'large')}`)).out).toMatch(/^8 messages/);
     const { out, errors } = await inShell('$WARREN consume broken | head -c 10');
     expect(out).toBe('0xxxxxxxxx');
-    expect(errors).toContain('returned to the queue');
+    expect(errors).toContain('requeued');
     const { out: rest } = await warren('consume broken --until-empty --json');
     const left = rest
       .trim()
@@ -167,8 +167,8 @@ describe('the cluster', () => {
       const { out, code } = await warren('status');
       expect(code).toBe(0);
       expect(out).toMatch(/^cluster chaos: 3 of 3 nodes up/);
-      expect(out).toMatch(/^n3 +runs/m);
-      expect(out).toContain('nothing is wrong');
+      expect(out).toMatch(/^n3 +running/m);
+      expect(out).toContain('no problems found');
     }, 30_000);
     await expect
       .poll(() => json('status'))
@@ -252,9 +252,9 @@ test('a consumer group is moved, shown and deleted', async () => {
   expect(await json('groups --sort lag --name aud')).toMatchObject([{ name: 'audit', lag: 1, topics: ['visits'] }]);
   expect(await warren('groups reset audit')).toMatchObject({
     code: 1,
-    errors: 'warren: --to is missing: earliest, latest, an offset, a time or an age\n',
+    errors: 'warren: --to is missing: specify earliest, latest, an offset, a time or an age\n',
   });
-  expect((await warren('groups delete audit')).out).toBe("group 'audit' is deleted\n");
+  expect((await warren('groups delete audit')).out).toBe("group 'audit' deleted\n");
   expect(await warren('groups show audit')).toMatchObject({
     code: 1,
     errors: "warren: no consumer group 'audit' in vhost '/'\n",
@@ -282,7 +282,7 @@ describe('users, virtual hosts, policies', () => {
   test.runIf(hasTerminal)('a new password is asked for twice, and can be pasted with its line ends', async () => {
     const typed = "(printf '%s' 'pass word\r\n' 'pass word\r'; sleep 2)";
     const { out } = await inShell(`${typed} | script --quiet --return --command "$WARREN users add pasted" /dev/null`);
-    expect(out).toContain("user 'pasted' is there now");
+    expect(out).toContain("user 'pasted' created");
     const login = join(folder, 'pasted');
     writeFileSync(login, 'pass word\n');
     await warren('users tags pasted management');
@@ -324,7 +324,7 @@ describe('users, virtual hosts, policies', () => {
     await warren('queues declare kept');
     expect((await warren(`definitions export ${file}`)).out).toContain('queues');
     await warren('queues delete kept');
-    expect((await warren(`definitions import ${file}`)).out).toMatch(/^taken: .*queues/);
+    expect((await warren(`definitions import ${file}`)).out).toMatch(/^imported: .*queues/);
     expect((await warren('queues show kept')).code).toBe(0);
     expect(JSON.parse((await warren('definitions export')).out)).toEqual(JSON.parse(readFileSync(file, 'utf8')));
   });
@@ -336,11 +336,11 @@ describe('errors name the way out', () => {
     ['queues --vhots x', 2, /unknown flag --vhots: did you mean --vhost\?/],
     ['queues show', 2, /QUEUE is missing/],
     ['queues --limit many', 2, /--limit "many": must be a whole number/],
-    ['get a b', 2, /unexpected "b"/],
+    ['get a b', 2, /unexpected argument "b"/],
     ['status --http nothing', 2, /--http "nothing": must be HOST:PORT/],
-    ['status --http 127.0.0.1:1', 3, /no answer from 127\.0\.0\.1:1: .*ECONNREFUSED/],
-    ['status --password wrong', 1, /refuses the login of user 'guest'/],
-    ['status --user nobody', 2, /user 'nobody' needs a password: --password-file FILE/],
+    ['status --http 127.0.0.1:1', 3, /no response from 127\.0\.0\.1:1: .*ECONNREFUSED/],
+    ['status --password wrong', 1, /rejected the login of user 'guest'/],
+    ['status --user nobody', 2, /user 'nobody' needs a password: use --password-file FILE/],
   ])('%s', async (line, code, text) => {
     const run = await warren(line);
     expect(run).toMatchObject({ code, out: '', errors: expect.stringMatching(text) });

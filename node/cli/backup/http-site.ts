@@ -68,7 +68,8 @@ export interface Reached extends Survivor {
 
 const foreign = ({ name }: Api) =>
   new CommandError(
-    `${name} gave an answer that is not from a node, or is cut off: check what lies between, and run the command again`,
+    `the response from ${name} is truncated or did not come from a Warren node. Check any proxy or load ` +
+      'balancer in between, and run the command again',
   );
 
 /** For the routes of backups and restores, which mark their answers. */

@@ -56,7 +56,7 @@ export async function inSession<T>(call: Call, stopped: string, run: (session: S
     const patience = {
       milliseconds,
       signal: stopping.signal,
-      onRetry: (problem: string) => onRetry(`${problem}. Trying again`),
+      onRetry: (problem: string) => onRetry(`${problem}. Retrying`),
     };
     return await run({ store: reopen(stopping.signal), key, patience, reporter: progress, reopen });
   } catch (error) {
@@ -71,7 +71,7 @@ export async function inSession<T>(call: Call, stopped: string, run: (session: S
 function readKey(path: string | undefined): Buffer | null {
   if (path === undefined) return null;
   const key = keyInFile(readFile('key-file', path));
-  if (key === null) throw usageError(`--key-file ${path}: the file must have ${keyAllowed}`);
+  if (key === null) throw usageError(`--key-file ${path}: the file must contain ${keyAllowed}`);
   return key;
 }
 

@@ -14,7 +14,7 @@ function readTags(words: readonly string[]): string[] {
   const tags = words.flatMap((word) => word.split(',')).map((word) => word.trim());
   for (const tag of tags) {
     const near = nearest(tag.toLowerCase(), roles);
-    if (near !== null && !roles.includes(tag)) throw usageError(`no tag '${tag}': did you mean '${near}'?`);
+    if (near !== null && !roles.includes(tag)) throw usageError(`unknown tag '${tag}': did you mean '${near}'?`);
   }
   return tags.filter((tag) => tag !== '');
 }
@@ -23,16 +23,18 @@ function readTags(words: readonly string[]): string[] {
 function noteTags(tags: readonly string[], printer: Call['printer']): void {
   const others = tags.filter((tag) => !roles.includes(tag));
   if (others.length > 0)
-    printer.note(`no rights follow from ${others.join(', ')}: tags with rights are ${roles.join(', ')}`);
+    printer.note(
+      `these tags grant no permissions: ${others.join(', ')}. The tags that grant permissions are ${roles.join(', ')}`,
+    );
 }
 
 async function newPassword(user: string, given: Call['given']): Promise<string> {
   const file = given.text('new-password-file');
   if (file !== undefined) return readSecretFile('new-password-file', file);
-  const otherwise = `user '${user}' needs a password: --new-password-file FILE`;
-  const password = await askSecret(`New password of ${user}`, otherwise);
-  if (password !== (await askSecret('The same again', otherwise)))
-    throw new CommandError('the two passwords differ: nothing was changed');
+  const otherwise = `user '${user}' needs a password: use --new-password-file FILE`;
+  const password = await askSecret(`New password for ${user}`, otherwise);
+  if (password !== (await askSecret('Repeat the password', otherwise)))
+    throw new CommandError('the passwords do not match. Nothing was changed');
   return password;
 }
 
@@ -46,7 +48,7 @@ async function findUser(api: Api, name: string): Promise<User | undefined> {
 
 async function knownUser(api: Api, name: string): Promise<User> {
   const user = await findUser(api, name);
-  if (user === undefined) throw new CommandError(`no user '${name}': "warren users" lists them`);
+  if (user === undefined) throw new CommandError(`user '${name}' does not exist. Run "warren users" to list the users`);
   return user;
 }
 
@@ -71,13 +73,13 @@ export const users: Programs = {
     const node = await api();
     if ((await findUser(node, name)) !== undefined)
       throw new CommandError(
-        `user '${name}' is there already: "warren users password" and "warren users tags" change it`,
+        `user '${name}' already exists. Use "warren users password" or "warren users tags" to change the user`,
       );
     const password = await newPassword(name, given);
     await node.ask(pathOf('users', name), { method: 'PUT', body: { password, tags, scram: given.has('scram') } });
     noteTags(tags, printer);
     if (isJson) printer.json({ user: name, tags, created: true });
-    else printer.line(`user '${name}' is there now; "warren permissions set" says what it may do`);
+    else printer.line(`user '${name}' created. Use "warren permissions set" to grant permissions`);
     return 0;
   },
 
@@ -87,7 +89,7 @@ export const users: Programs = {
     const password = await newPassword(name, given);
     await node.ask(pathOf('users', name), { method: 'PUT', body: { password, tags, scram: given.has('scram') } });
     if (isJson) printer.json({ user: name, changed: true });
-    else printer.line(`user '${name}' has a new password`);
+    else printer.line(`password changed for user '${name}'`);
     return 0;
   },
 
@@ -106,7 +108,7 @@ export const users: Programs = {
   delete: async ({ api, words: [name = ''], isJson, printer }) => {
     await (await api()).ask(pathOf('users', name), { method: 'DELETE' });
     if (isJson) printer.json({ user: name, deleted: true });
-    else printer.line(`user '${name}' is deleted`);
+    else printer.line(`user '${name}' deleted`);
     return 0;
   },
 };
@@ -135,14 +137,14 @@ export const permissions: Programs = {
   set: async ({ api, words: [name = '', configure, write, read], vhost, isJson, printer }) => {
     await (await api()).ask(pathOf('permissions', vhost, name), { method: 'PUT', body: { configure, write, read } });
     if (isJson) printer.json({ user: name, vhost, configure, write, read });
-    else printer.line(`user '${name}' has these permissions in virtual host '${vhost}'`);
+    else printer.line(`permissions set for user '${name}' in virtual host '${vhost}'`);
     return 0;
   },
 
   clear: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
     await (await api()).ask(pathOf('permissions', vhost, name), { method: 'DELETE' });
     if (isJson) printer.json({ user: name, vhost, deleted: true });
-    else printer.line(`user '${name}' has no permissions in virtual host '${vhost}' any more`);
+    else printer.line(`permissions removed for user '${name}' in virtual host '${vhost}'`);
     return 0;
   },
 };

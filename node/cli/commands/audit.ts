@@ -28,10 +28,10 @@ export const audit: Programs = {
         items,
         wanted.user === undefined
           ? 'no entries'
-          : `no entries of user '${wanted.user}'. To see all, name the login by --login`,
+          : `no entries for user '${wanted.user}'. To log in as this user and see all entries, use --login instead of --user`,
       );
     if (missing.length > 0)
-      printer.note(`entries of these nodes are missing, because they do not answer: ${missing.join(', ')}`);
+      printer.note(`entries from these nodes are missing because the nodes did not respond: ${missing.join(', ')}`);
     return 0;
   },
 };

@@ -50,10 +50,10 @@ const rowOf = ({ id, cluster, scope, began, ended, isWhole, key, counts, bytes, 
 export const backup: Programs = {
   '': async (call) => {
     const { printer, given, isJson } = call;
-    if (given.has('plain') && given.has('key-file')) throw usageError('--plain and --key-file: give one of them');
+    if (given.has('plain') && given.has('key-file')) throw usageError('--plain and --key-file cannot be used together');
     const { manifest, missing } = await inSession(
       call,
-      'stopped: no backup was made, and the earlier ones are as they were',
+      'stopped: no backup was created. Earlier backups are unchanged',
       (session) => take(call, session),
     );
     const { id, began, ended, newBytes } = manifest;
@@ -75,14 +75,14 @@ export const backup: Programs = {
         [
           { title: 'backup', of: ({ id }) => id },
           { title: 'cluster', of: ({ cluster }) => `${cluster.name} ${cluster.id.slice(0, 8)}` },
-          { title: 'of', of: ({ scope }) => (scope === undefined ? 'everything' : describeScope(scope)) },
-          { title: 'holds', of: summaryOf },
-          { title: 'wrote', of: ({ newBytes }) => bytesText(newBytes) },
+          { title: 'scope', of: ({ scope }) => (scope === undefined ? 'everything' : describeScope(scope)) },
+          { title: 'contents', of: summaryOf },
+          { title: 'written', of: ({ newBytes }) => bytesText(newBytes) },
           { title: 'complete', of: ({ isWhole }) => (isWhole ? 'yes' : 'no') },
           { title: 'encrypted', of: ({ key }) => (key === null ? 'no' : 'yes') },
         ],
         manifests,
-        `${words[0]} has no backup`,
+        `no backups in ${words[0]}`,
       );
     for (const { problem } of unreadable) printer.note(`warren: ${problem}`);
     return unreadable.length === 0 ? CommandExit.done : CommandExit.no;
@@ -102,9 +102,9 @@ export const backup: Programs = {
       const what = `backup ${manifest.id}${manifest.scope === undefined ? '' : ` of ${describeScope(manifest.scope)}`}`;
       const verdict =
         damage.length === 0
-          ? `${what} is as it was written: ${summaryOf(manifest)}`
-          : `${what} is damaged. "warren backup --full" makes one that shares nothing with it`;
-      for (const line of [verdict, ...damage, ...missing.map((one) => `it is incomplete: ${one}`)])
+          ? `${what} is intact: ${summaryOf(manifest)}`
+          : `${what} is damaged. Run "warren backup --full" to create a backup that does not reuse its data`;
+      for (const line of [verdict, ...damage, ...missing.map((one) => `the backup is incomplete: ${one}`)])
         printer.line(printable(line));
     }
     return results.every(({ damage, missing }) => damage.length + missing.length === 0)
@@ -116,13 +116,15 @@ export const backup: Programs = {
     const { printer, given, isJson } = call;
     const text = given.text('keep-for');
     if (text === undefined && !given.has('keep'))
-      throw usageError('backup prune: name what stays, such as --keep 7 or --keep-for 30d');
+      throw usageError('backup prune: specify which backups to keep, such as --keep 7 or --keep-for 30d');
     const age = text === undefined ? Number.NEGATIVE_INFINITY : readAge(text);
-    if (typeof age !== 'number') throw usageError(`--keep-for is '${text}', and ${age ?? `not ${agesAllowed}`}`);
+    if (typeof age !== 'number') throw usageError(`invalid --keep-for '${text}': ${age ?? `expected ${agesAllowed}`}`);
     const [now, isDryRun] = [Date.now(), given.has('dry-run')];
     const rule = { keep: given.whole('keep', 1, 1, 1_000_000), since: now - age, now, isDryRun };
-    const { removed, kept, bytes } = await inSession(call, 'stopped: the same command removes the rest', ({ store }) =>
-      prune(store, rule),
+    const { removed, kept, bytes } = await inSession(
+      call,
+      'stopped: run the same command again to finish pruning',
+      ({ store }) => prune(store, rule),
     );
     const idsOf = (manifests: readonly Manifest[]) => manifests.map(({ id }) => id);
     if (isJson) printer.json({ removed: idsOf(removed), kept: idsOf(kept), bytes, dry_run: isDryRun });
@@ -155,7 +157,7 @@ async function verify({ store, key, reporter }: Session, manifest: Manifest) {
     return { manifest, damage: await findDamage(store, thingsOf(contents), reporter), missing: contents.missing };
   } catch (error) {
     if (!(error instanceof Damage)) throw error;
-    return { manifest, damage: [`the list of its contents: ${error.message}`], missing: [] };
+    return { manifest, damage: [`the backup's table of contents: ${error.message}`], missing: [] };
   }
 }
 
@@ -170,14 +172,18 @@ async function take(call: Call, session: Session) {
   const id = newBackupId(began);
   const named = (api: Api) => (error: unknown) => {
     if (others.length === 0 || !(error instanceof ApiRefusal)) throw error;
-    throw new CommandError(`${api.name}: ${error.message}. If its log names damage, leave that node out`);
+    throw new CommandError(
+      `${api.name}: ${error.message}. If that node's log reports damaged data, leave the node out of the backup`,
+    );
   };
   const nodes = await Promise.all(apis.map((api) => reach(api, patience, id).catch(named(api))));
   const [asked] = nodes as [Reached];
   const isRescue = nodes.length > 1 || asked.cluster.rescued_logs !== null;
   const { source, cluster } = isRescue ? joinSurvivors(nodes, reporter) : asked;
   if (cluster.encrypted && key === null && !given.has('plain'))
-    throw usageError('this cluster encrypts its disks: --key-file encrypts the backup too, and --plain does not');
+    throw usageError(
+      'this cluster uses encryption at rest. Use --key-file to encrypt the backup, or --plain to write it unencrypted',
+    );
   const writer = new PieceWriter(store, key, id, (bytes) => reporter.moved(bytes));
   // Cuts wait while others are read, or while the store is slow.
   const keep = (api: Api) => void api.answer(pathOf('backups', id), { method: 'PUT' }).catch(() => {});
@@ -203,7 +209,9 @@ async function take(call: Call, session: Session) {
       await asked.source
         .noteComplete(began)
         .catch((error: Error) =>
-          reporter.note(`the backup is complete, but the cluster's metric does not have it: ${error.message}`),
+          reporter.note(
+            `the backup is complete, but the cluster's last-backup metric could not be updated: ${error.message}`,
+          ),
         );
     return taken;
   } finally {

@@ -12,14 +12,14 @@ function endsOf({ words: [source = '', destination = '', key = ''], vhost, given
   const isExchange = given.has('to-exchange');
   const path = pathOf('bindings', vhost, 'e', source, isExchange ? 'e' : 'q', destination);
   const name = `${isExchange ? 'exchange' : 'queue'} '${destination}'`;
-  const withKey = key === '' ? '' : ` with the routing key '${key}'`;
+  const withKey = key === '' ? '' : ` with routing key '${key}'`;
   return { path, key, source, name, withKey, terms: readPairs('argument', given.all('argument')) };
 }
 
 /** Returns the path of the bindings that the flags select. */
 function listPath({ given, vhost }: Call): string {
   const [queue, exchange] = [given.text('queue'), given.text('exchange')];
-  if (queue !== undefined && exchange !== undefined) throw usageError('--queue and --exchange: give one of them');
+  if (queue !== undefined && exchange !== undefined) throw usageError('--queue and --exchange cannot be used together');
   if (queue !== undefined) return `${pathOf('queues', vhost, queue)}/bindings`;
   if (exchange !== undefined) return `${pathOf('exchanges', vhost, exchange)}/bindings/source`;
   return given.has('vhost') ? pathOf('bindings', vhost) : '/api/bindings';
@@ -55,7 +55,7 @@ export const bindings: Programs = {
     const { path, key, source, name, withKey, terms } = endsOf(call);
     await (await api()).ask(path, { method: 'POST', body: { routing_key: key, arguments: terms } });
     if (isJson) printer.json({ source, destination: call.words[1], routing_key: key, bound: true });
-    else printer.line(`exchange '${source}' sends messages to ${name}${withKey}`);
+    else printer.line(`${name} bound to exchange '${source}'${withKey}`);
     return 0;
   },
 
@@ -68,11 +68,11 @@ export const bindings: Programs = {
     );
     if (found === undefined)
       throw new CommandError(
-        `exchange '${source}' has no such binding to ${name}${withKey}: "warren bindings" lists them`,
+        `no matching binding from exchange '${source}' to ${name}${withKey}. Run "warren bindings" to list the bindings`,
       );
     await node.ask(`${path}/${encodeURIComponent(found.properties_key)}`, { method: 'DELETE' });
     if (isJson) printer.json({ source, destination: call.words[1], routing_key: key, deleted: true });
-    else printer.line(`the binding of exchange '${source}' to ${name}${withKey} is deleted`);
+    else printer.line(`binding from exchange '${source}' to ${name}${withKey} deleted`);
     return 0;
   },
 };

@@ -45,7 +45,7 @@ export function bridgePrograms<Row>(
   const pathOfDefinition = ({ vhost, words: [name = ''] }: Call) => pathOf('parameters', component, vhost, name);
   const report = ({ vhost, words: [name], isJson, printer }: Call, outcome: string): number => {
     if (isJson) printer.json({ vhost, name, [outcome]: true });
-    else printer.line(`${component} '${name}' is ${outcome}`);
+    else printer.line(`${component} '${name}' ${outcome}`);
     return 0;
   };
   const define = async (call: Call, value: Definition): Promise<'added' | 'replaced'> => {

@@ -44,7 +44,7 @@ export const cluster: Programs = {
     const member = memberOf(view, name);
     const query = { cluster: view.clusterId, force: given.has('force') ? 'true' : undefined };
     const answer = await node.answer(`/cluster/nodes/${member.node}/leave`, { method: 'POST', query });
-    if (answer.status === 409) throw new CommandError(`${member.name} cannot leave: ${node.refusalOf(answer)}`);
+    if (answer.status === 409) throw new CommandError(`cannot remove node ${member.name}: ${node.refusalOf(answer)}`);
     if (answer.status !== 202) throw new CommandError(node.refusalOf(answer));
     if (isJson) printer.json(answer.value);
     else printer.line(leaveText(member));
@@ -52,7 +52,7 @@ export const cluster: Programs = {
   },
   replication: async ({ api, words: [count], given, isJson, printer }) => {
     if (count !== undefined && !/^[0-9]{1,9}$/.test(count)) throw usageError(`"${count}": COUNT must be 1, 3, 5 or 7`);
-    if (count === undefined && given.has('force')) throw usageError('--force needs a COUNT');
+    if (count === undefined && given.has('force')) throw usageError('--force requires COUNT');
     const waitMilliseconds = given.whole('wait', 0, 0, waitSecondsMax, 'seconds') * 1000;
     const node = await api();
     const path = '/api/replication';
@@ -71,12 +71,12 @@ export const cluster: Programs = {
       });
     }
     if (state.replication !== wanted)
-      throw new CommandError(`another request has changed the replication from ${wanted} to ${state.replication}`);
+      throw new CommandError(`another request changed the replication factor from ${wanted} to ${state.replication}`);
     if (isJson) printer.json(state);
     else printer.line(replicationText(state));
     if (!isJson && state.pending > 0)
       printer.line(
-        'They follow in the background while their nodes run: "warren cluster replication" shows the progress.',
+        'The shards are updated in the background while their nodes are running. Run "warren cluster replication" to see the progress.',
       );
     return given.has('wait') && state.pending > 0 ? 1 : 0;
   },
@@ -85,8 +85,8 @@ export const cluster: Programs = {
 function replicationText({ replication, replicas, shards, pending }: Replication): string {
   const each = countOf(replicas, 'replica');
   const progress =
-    pending === 0 ? `every shard has ${each}` : `${pending} of ${countOf(shards, 'shard')} still to change to ${each}`;
-  return `replication ${replication}: ${progress}${replicas < replication ? '; more need more nodes' : ''}`;
+    pending === 0 ? `every shard has ${each}` : `${pending} of ${countOf(shards, 'shard')} not yet changed to ${each}`;
+  return `replication ${replication}: ${progress}${replicas < replication ? '; add nodes to get more replicas' : ''}`;
 }
 
 /** Throws a usage error for words that name no node. Empty ones were left out. */
@@ -97,21 +97,24 @@ function checkNames(...names: readonly string[]): void {
 
 async function viewOf(node: Api): Promise<ClusterView> {
   const view = await node.read<ClusterView | null>('/cluster');
-  if (!Array.isArray(view?.nodes)) throw new CommandError(`${node.name} answers, but is not a Warren node`);
+  if (!Array.isArray(view?.nodes)) throw new CommandError(`${node.name} responded, but is not a Warren node`);
   return view;
 }
 
 function memberOf(view: ClusterView, name: string): Member {
   const member = view.nodes.find((known) => known.name === name || String(known.node) === name);
-  if (member === undefined) throw new CommandError(`the cluster has no node "${name}": ${namesOf(view)}`);
+  if (member === undefined) throw new CommandError(`the cluster has no node "${name}". Its nodes are ${namesOf(view)}`);
   return member;
 }
 
 function leaveText({ name, up }: Member): string {
   const end = up
-    ? 'then its process ends by itself.\nDo not stop it before.'
-    : 'then the cluster forgets the node.\nDo not start it again.';
-  return `${name} leaves: its replicas move to other nodes, one shard at a time, ${end} "warren cluster status" shows the progress.`;
+    ? 'and then its process exits.\nDo not stop the node before then.'
+    : 'and then the node is removed.\nDo not start the node again.';
+  return (
+    `${name} is leaving the cluster. Its replicas move to other nodes one shard at a time, ${end} Run "warren ` +
+    'cluster status" to see the progress.'
+  );
 }
 
 const namesOf = (view: ClusterView): string => view.nodes.map(({ name }) => name).join(', ');
@@ -137,7 +140,7 @@ export function statusText(view: ClusterView): string {
     ...others.map((scheme) => doors[scheme] ?? '-'),
   ]);
   const lines = [`cluster ${clusterName} (${clusterId})`, ''];
-  const head = ['node', 'name', 'state', 'up', 'leads', 'holds', 'peers', 'amqp', 'http'];
+  const head = ['node', 'name', 'state', 'up', 'leaders', 'replicas', 'peers', 'amqp', 'http'];
   lines.push(...tableLines([[...head, ...(hasZones(view) ? ['zone'] : []), ...others], ...rows]), '');
   const sizes = [...new Set(placements.map(({ voters }) => voters.length))].sort((a, b) => a - b);
   lines.push(`${placements.length} shards, on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
@@ -147,14 +150,16 @@ export function statusText(view: ClusterView): string {
     const isWithin = target.length === voters.length && target.every((node) => voters.includes(node));
     const [from, to] = [voters, target].map((all) => all.map(nameOf).join(', '));
     lines.push(
-      isWithin ? `shard-${group} moves to another process of ${to}` : `shard-${group} moves from ${from} to ${to}`,
+      isWithin
+        ? `shard-${group} is moving to another process on ${to}`
+        : `shard-${group} is moving from ${from} to ${to}`,
     );
   }
   for (const { group, leader } of placements) if (leader === 0) lines.push(`shard-${group} has no leader`);
   for (const { name, state } of nodes) if (state !== 'member') lines.push(`${name} is ${state}`);
   for (const { name, up, processes = [] } of nodes) {
     const down = processes.filter((process) => !process.up).map((process) => process.name);
-    if (up && down.length > 0) lines.push(`${name} lacks processes: ${down.join(', ')}`);
+    if (up && down.length > 0) lines.push(`${name} has processes that are down: ${down.join(', ')}`);
   }
   return lines.join('\n');
 }
@@ -206,15 +211,15 @@ export function joinCommand(view: ClusterView, given: string, replaces: string |
 /** Returns the text that explains how to start a joining node. */
 export function joinText(view: ClusterView, given: string, replaces: string | null): string {
   const name = newNameIn(view, given);
-  const what = replaces === null ? `${name} joins` : `${name} joins, and ${replaces} leaves with it`;
+  const what = replaces === null ? `To add node ${name}` : `To replace ${replaces} with the new node ${name}`;
   return [
-    `${what} when this is started${isOnOneMachine(view) ? '' : ' on its machine'}, with an empty data folder:`,
+    `${what}, run this command${isOnOneMachine(view) ? '' : " on the new node's machine"} with an empty data directory:`,
     '',
     `  WARREN_CLUSTER_SECRET=… ${joinCommand(view, given, replaces)}`,
     '',
-    'Use the secret of the other nodes (cluster.secret). "warren start" keeps its secret in the file "secret" of its data folder.',
-    'Add the other settings of your nodes too, such as TLS and OAuth. "warren doctor" reports security settings that differ.',
-    '"warren cluster status" shows the progress.',
+    'Use the same cluster.secret as the other nodes. "warren start" stores its secret in the file "secret" in its data directory.',
+    'Also add the other settings that your nodes use, such as TLS and OAuth. "warren doctor" reports security settings that differ.',
+    'Run "warren cluster status" to see the progress.',
   ].join('\n');
 }
 

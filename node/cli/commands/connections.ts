@@ -16,7 +16,7 @@ export const connectionSorting = {
 
 export const connectionColumns: readonly Column<Connection>[] = [
   { title: 'connection', of: (row) => row.name },
-  { title: 'calls itself', of: (row) => row.user_provided_name ?? '' },
+  { title: 'client name', of: (row) => row.user_provided_name ?? '' },
   { title: 'node', of: (row) => row.node },
   { title: 'vhost', of: (row) => row.vhost },
   { title: 'user', of: (row) => row.user },
@@ -33,7 +33,7 @@ export const connections: Programs = {
     const { rows, rest } = await readRows<Connection>(await api(), path, connectionSorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else printer.table(connectionColumns, rows, 'no connections');
-    if (rest > 0) printer.note(`${countOf(rest, 'more connection')}: --limit shows more`);
+    if (rest > 0) printer.note(`${countOf(rest, 'more connection')} not shown: increase --limit`);
     return 0;
   },
 
@@ -44,7 +44,7 @@ export const connections: Programs = {
       ...(reason === undefined ? {} : { headers: { 'x-reason': reason } }),
     });
     if (isJson) printer.json({ connection: name, closed: true });
-    else printer.line(`connection '${name}' is closed`);
+    else printer.line(`connection '${name}' closed`);
     return 0;
   },
 };

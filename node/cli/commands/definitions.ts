@@ -26,11 +26,14 @@ export const definitions: Programs = {
       for (const one of bridges) if (!one.inactive) Object.assign(one.value as object, { paused: true });
     if (inactive.length > 0)
       printer.note(
-        `warren: an import will leave out inactive ${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} (${inactive.length}): their user or cluster secret is gone, or an earlier release has stored them`,
+        'warren: an import of this export will skip inactive ' +
+          `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} ` +
+          `(${inactive.length}): their user was deleted, the cluster secret has changed, or an older release ` +
+          'stored them',
       );
     if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))
       printer.note(
-        'warren: the secrets of pushes, shovels or upstreams are hidden, so this export cannot restore them: add --secrets for a backup',
+        'warren: this export cannot restore pushes, shovels or upstreams, because their secrets are hidden. Add --secrets to include them',
       );
     const text = `${JSON.stringify(value, null, 2)}\n`;
     if (file === '-') {
@@ -41,13 +44,13 @@ export const definitions: Programs = {
       // Only the owner may read the file, because it has hashes of passwords.
       writeFileSync(file, text, { mode: 0o600 });
     } catch (error) {
-      throw new CommandError(`${file}: cannot be written (${(error as NodeJS.ErrnoException).code})`);
+      throw new CommandError(`cannot write ${file} (${(error as NodeJS.ErrnoException).code})`);
     }
     const counts = Object.fromEntries(
       Object.entries(value).flatMap(([kind, items]) => (Array.isArray(items) ? [[kind, items.length]] : [])),
     );
     if (isJson) printer.json({ file, exported: counts });
-    else printer.line(`${file} has ${listOf(counts)}`);
+    else printer.line(`exported to ${file}: ${listOf(counts)}`);
     return 0;
   },
 
@@ -82,8 +85,8 @@ export async function importDefinitions(client: Api, path: string, body: unknown
 }
 
 export function printImported({ imported, skipped, warnings = [] }: Imported, printer: Printer): void {
-  printer.line(`taken: ${listOf(imported)}`);
-  for (const one of skipped) printer.line(`left out: ${one}`);
+  printer.line(`imported: ${listOf(imported)}`);
+  for (const one of skipped) printer.line(`skipped: ${one}`);
   for (const one of warnings) printer.line(`warning: ${one}`);
 }
 

@@ -64,8 +64,8 @@ export function diagnose(facts: Facts): Check[] {
           result(
             'checkup',
             'warning',
-            'this node is of an earlier version and cannot check the others',
-            'upgrade it, or ask another node',
+            'this node runs an older version and cannot check the other nodes',
+            'upgrade this node, or use --http to connect to another node',
           ),
         ]
       : [
@@ -89,11 +89,11 @@ export function diagnose(facts: Facts): Check[] {
 
 function checkNodes({ nodes }: Facts): Check {
   const down = nodes.filter(({ running }) => !running).map(({ name }) => name);
-  const text = `${nodes.length - down.length} of ${countOf(nodes.length, 'node')} run`;
+  const text = `${nodes.length - down.length} of ${countOf(nodes.length, 'node')} running`;
   if (down.length === 0) return result('nodes', 'ok', text, '');
   const verdict = 2 * down.length >= nodes.length ? 'problem' : 'warning';
-  const hint = `start ${down.join(', ')}; "warren cluster replace" takes the place of a node that is lost for good`;
-  return result('nodes', verdict, `${text}; not reached: ${down.join(', ')}`, hint);
+  const hint = `start ${down.join(', ')}; if a node is permanently lost, replace it with "warren cluster replace"`;
+  return result('nodes', verdict, `${text}; unreachable: ${down.join(', ')}`, hint);
 }
 
 /** How many more nodes may fail until a shard stops. */
@@ -108,19 +108,24 @@ function checkReplicas({ view: { nodes, placements } }: Facts): Check {
     return result(
       'majorities',
       'problem',
-      `no majority or no leader: ${names}`,
+      `no quorum or no leader: ${names}`,
       'start the nodes that are down, and check the network between them',
     );
   if (fewest > 0)
-    return result('majorities', 'ok', `${shards}, all with a leader; ${countOf(fewest, 'more node')} may fail`, '');
+    return result(
+      'majorities',
+      'ok',
+      `${shards}, all with a leader; the cluster can tolerate ${countOf(fewest, 'more node failure')}`,
+      '',
+    );
   const isAlone = placements.some(({ voters }) => voters.length === 1);
   return result(
     'majorities',
     'warning',
-    `${shards}, all with a leader; the loss of one more node would stop ${spare.filter((count) => count === 0).length} of them`,
+    `${shards}, all with a leader; one more node failure would make ${spare.filter((count) => count === 0).length} of them unavailable`,
     isAlone
-      ? 'run three nodes, so that every message is on several disks'
-      : 'start the nodes that are down before you stop another',
+      ? 'run three nodes, so that every message is stored on several disks'
+      : 'start the nodes that are down before you stop another node',
   );
 }
 
@@ -134,14 +139,14 @@ function checkLinks({ nodes, missing_nodes: missing }: Checkup): Check {
     return result(
       'links',
       'warning',
-      `no answer from ${silent.join(', ')}`,
-      'these nodes are not in the checks below: look at their logs, and at their version',
+      `no response from ${silent.join(', ')}`,
+      'the checks below do not include these nodes: check their logs and their version',
     );
   return result(
     'links',
     cut.length === 0 ? 'ok' : 'warning',
-    cut.length === 0 ? 'every node is connected to every other' : `not connected: ${cut.join(', ')}`,
-    'frames take a way around it; open the port peer.port between these machines',
+    cut.length === 0 ? 'every node is connected to every other node' : `not connected: ${cut.join(', ')}`,
+    'traffic is being relayed through other nodes: open peer.port between these machines',
   );
 }
 
@@ -156,7 +161,7 @@ function checkVersions({ nodes }: Checkup): Check {
     'versions',
     isMixed ? 'warning' : 'ok',
     `${text(({ version }) => version, 'Warren')}, ${text(({ runtime }) => runtime, 'Node.js')}`,
-    'finish the upgrade: what is new begins once every node runs the new version',
+    'finish the upgrade: new features are enabled once every node runs the new version',
   );
 }
 
@@ -176,7 +181,12 @@ function checkSettings({ nodes }: Checkup): Check[] {
   });
   if (warnings.length > 0 || reporting.length === 0) return warnings;
   return [
-    result('settings', 'ok', `no security setting or protocol differs on ${countOf(reporting.length, 'node')}`, ''),
+    result(
+      'settings',
+      'ok',
+      `security settings and protocols are consistent across ${countOf(reporting.length, 'node')}`,
+      '',
+    ),
   ];
 }
 
@@ -193,21 +203,21 @@ function checkClocks({ nodes }: Checkup): Check {
     'clocks',
     verdict,
     verdict === 'ok'
-      ? `at most ${millisecondsText(apart + unsure)} apart`
+      ? `the clocks are within ${millisecondsText(apart + unsure)} of each other`
       : `${first.name} is ${millisecondsText(apart)} ahead of ${last.name}`,
-    'messages may expire too early or too late: run a time service, such as chrony, on every machine',
+    'messages may expire too early or too late: run a time synchronization service, such as chrony, on every machine',
   );
 }
 
 function checkSyncs({ nodes }: Checkup): Check {
   const broken = nodes.filter(({ disk }) => disk.problem !== null);
   if (broken.length > 0) {
-    const text = broken.map(({ name, disk }) => `the disk of ${name} takes no write (${disk.problem})`).join('; ');
+    const text = broken.map(({ name, disk }) => `${name} cannot write to its disk (${disk.problem})`).join('; ');
     return result(
       'disk speed',
       'problem',
       text,
-      'look at the disk of the data folder: its space, its rights, its health',
+      'check the free space, permissions and health of the disk that stores the data directory',
     );
   }
   const times = nodes.flatMap(({ name, disk }) =>
@@ -218,7 +228,7 @@ function checkSyncs({ nodes }: Checkup): Check {
     'disk speed',
     verdict,
     `a durable write takes ${times.map(({ name, median }) => `${millisecondsText(median)} on ${name}`).join(', ')}`,
-    'every confirm waits for the disks of a majority: put the data folder on a local SSD',
+    'every publisher confirm waits for disk writes on a quorum of nodes: put the data directory on a local SSD',
   );
 }
 
@@ -235,7 +245,8 @@ function checkDisks({ nodes }: Facts): Check {
     'disk space',
     verdict,
     text,
-    `below ${bytesText(Math.max(...limits))} publishers of the whole cluster wait: make room, or empty the fullest queues ("warren queues --sort bytes")`,
+    `publishers on all nodes are blocked when a node has less than ${bytesText(Math.max(...limits))} free: free ` +
+      'up disk space, or drain the largest queues ("warren queues --sort bytes")',
   );
 }
 
@@ -247,7 +258,7 @@ function checkMemory({ nodes }: Facts): Check {
     'memory',
     worst(rows.map(({ used, limit }) => grade(used / limit, memoryShare))),
     rows.map(({ name, used, limit }) => `${bytesText(used)} of ${bytesText(limit)} on ${name}`).join(', '),
-    'the system may end the process: give the machine or the container more memory',
+    'the operating system may kill the process: give the machine or the container more memory',
   );
 }
 
@@ -263,39 +274,40 @@ function checkFiles({ nodes }: Facts): Check {
     rows
       .map(({ name, used, limit, connections }) =>
         limit < connections
-          ? `${name} may open ${counted(limit)}, and accepts ${counted(connections)} clients`
+          ? `${name} can open ${counted(limit)} files but accepts up to ${counted(connections)} connections`
           : `${counted(used)} of ${counted(limit)} on ${name}`,
       )
       .join(', '),
-    'raise the limit ("ulimit -n", LimitNOFILE in the unit of systemd), or lower connections.max of each door, such as amqp.connections.max and mqtt.connections.max',
+    'raise the open file limit ("ulimit -n", or LimitNOFILE in the systemd unit), or lower the connection limit ' +
+      'of each protocol, such as amqp.connections.max and mqtt.connections.max',
   );
 }
 
 function checkPorts({ ports, nodes }: Facts): Check {
   const closed = ports.filter(({ problem }) => problem !== null && problem !== 'local');
   const local = ports.filter(({ problem }) => problem === 'local');
-  const name = ({ node, what, address }: PortTrial) => `${what} of ${node} (${address})`;
+  const name = ({ node, what, address }: PortTrial) => `${what} on ${node} (${address})`;
   if (closed.length > 0)
     return result(
       'ports',
       'warning',
-      `not reached from here: ${closed.map((trial) => `${name(trial)}: ${trial.problem}`).join(', ')}`,
-      'clients on this machine cannot use them: check firewalls, and the host settings of these ports, such as amqp.host and http.host',
+      `unreachable from this machine: ${closed.map((trial) => `${name(trial)}: ${trial.problem}`).join(', ')}`,
+      'clients on this machine cannot use these ports: check firewalls and the listen addresses, such as amqp.host and http.host',
     );
   const silent = nodes.filter(({ running, uptime }) => running && uptime === undefined).map((row) => row.name);
   if (local.length === 0 && silent.length > 0)
     return result(
       'ports',
       'ok',
-      `${countOf(ports.length, 'port')} can be reached from here; the other ports of ${silent.join(', ')} are not known yet`,
+      `${countOf(ports.length, 'port')} reachable from this machine; the other ports of ${silent.join(', ')} are not known yet`,
       '',
     );
   if (local.length === 0)
-    return result('ports', 'ok', `all ${ports.length} ports of the nodes can be reached from here`, '');
+    return result('ports', 'ok', `all ${ports.length} ports of the nodes are reachable from this machine`, '');
   return result(
     'ports',
     'warning',
-    `open on the node's own machine only: ${local.map(name).join(', ')}`,
-    'for clients elsewhere set the hosts of these ports, such as amqp.host and http.host, to an address that they reach',
+    `listening on loopback only: ${local.map(name).join(', ')}`,
+    'to accept remote clients, set the listen addresses, such as amqp.host and http.host, to an address that the clients can reach',
   );
 }

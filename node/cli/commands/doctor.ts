@@ -35,7 +35,7 @@ export const doctor: Programs = {
       printer.line();
       printer.line(
         verdict === 'ok'
-          ? 'all is well'
+          ? 'all checks passed'
           : `${countOf(count('problem'), 'problem')}, ${countOf(count('warning'), 'warning')}`,
       );
     }
@@ -92,7 +92,7 @@ function tryPort(host: string, port: number): Promise<string | null> {
       resolve(problem);
     };
     socket.on('connect', () => end(null));
-    socket.on('timeout', () => end('no answer'));
+    socket.on('timeout', () => end('no response'));
     socket.on('error', ({ message, code }: NodeJS.ErrnoException) => end(code ?? message));
   });
 }

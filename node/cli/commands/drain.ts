@@ -20,12 +20,12 @@ export const drain: Programs = {
       state = await node.read<Drain>(path);
     }
     if (isJson) printer.json(state);
-    else if (isEnd) printer.line(`${state.node} is no longer drained, and leads its share again`);
+    else if (isEnd) printer.line(`${state.node} is no longer drained and can become a leader again`);
     else {
       const clients =
         state.connections === 0 ? 'it has no clients' : `${countOf(state.connections, 'client')} will reconnect`;
       printer.line(
-        `${state.node} ${state.safe ? `can be stopped now: ${clients}` : 'is drained, and should not be stopped yet:'}`,
+        `${state.node} ${state.safe ? `can be stopped now: ${clients}` : 'is draining, but is not safe to stop yet:'}`,
       );
       if (!state.safe) for (const reason of state.reasons) printer.line(`  ${reason}`);
     }

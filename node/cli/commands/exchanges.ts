@@ -27,7 +27,7 @@ export const exchanges: Programs = {
         rows,
         'no exchanges',
       );
-    if (rest > 0) printer.note(`${countOf(rest, 'more exchange')}: --limit shows more`);
+    if (rest > 0) printer.note(`${countOf(rest, 'more exchange')} not shown: increase --limit`);
     return 0;
   },
 
@@ -39,7 +39,7 @@ export const exchanges: Programs = {
     });
     const isNew = status === 201;
     if (isJson) printer.json({ exchange: name, vhost, type, created: isNew });
-    else printer.line(`exchange '${name}' ${isNew ? 'is there now' : 'was there already'}`);
+    else printer.line(`exchange '${name}' ${isNew ? 'created' : 'already exists'}`);
     return 0;
   },
 
@@ -47,7 +47,7 @@ export const exchanges: Programs = {
     const query = { 'if-unused': given.has('if-unused') ? 'true' : undefined };
     await (await api()).ask(pathOf('exchanges', vhost, name), { method: 'DELETE', query });
     if (isJson) printer.json({ exchange: name, vhost, deleted: true });
-    else printer.line(`exchange '${name}' is deleted`);
+    else printer.line(`exchange '${name}' deleted`);
     return 0;
   },
 };

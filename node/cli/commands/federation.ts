@@ -35,7 +35,7 @@ export const federation: Programs = {
 
   add: async (call) => {
     const uri = urisIn(call, 'uri');
-    if (uri === undefined) throw usageError('federation add: --uri is missing: "warren federation --help" shows how');
+    if (uri === undefined) throw usageError('federation add: --uri is missing: see "warren federation --help"');
     return report(call, await define(call, { uri, ...fieldsIn(call, upstreamFieldFlags) }));
   },
 };
@@ -49,6 +49,10 @@ function printLinks(rows: readonly FederationLink[], printer: Printer): void {
     { title: 'state', of: (row) => row.state },
     { title: 'forwarded', of: (row) => counted(row.forwarded), isNumber: true },
   ];
-  printer.table(columns, rows, 'no links: each takes an upstream, and a queue or exchange whose policy names it');
+  printer.table(
+    columns,
+    rows,
+    'no federation links. A link needs an upstream, and a policy that applies the upstream to a queue or exchange',
+  );
   printReasons(rows, printer);
 }

@@ -51,7 +51,7 @@ export const find: Programs = {
     } finally {
       process.off('SIGINT', stop);
       if (showsProgress) await printer.write(clearLine);
-      const hint = found === wanted && progress?.cursor ? ' A higher --count finds more.' : '';
+      const hint = found === wanted && progress?.cursor ? ' Increase --count to find more.' : '';
       if (progress !== null && isJson) printer.line(JSON.stringify({ found, ...progress }));
       else if (progress !== null) printer.note(summaryOf(progress, found) + hint);
       if (progress?.cursor === null) await noteOpenTransaction(call);
@@ -77,7 +77,7 @@ function summaryOf({ cursor, searched, total, not_searched: left }: Progress, ma
   const found = `${matches === 0 ? 'No' : counted(matches)} ${matches > 1 ? 'matches' : 'match'}`;
   const all = `${counted(total)} ${total === 1 ? 'message' : 'messages'}`;
   const omitted = [
-    left.leased > 0 && `${counted(left.leased)} with consumers`,
+    left.leased > 0 && `${counted(left.leased)} unacked`,
     left.delayed > 0 && `${counted(left.delayed)} delayed`,
     left.unreadable > 0 && `${counted(left.unreadable)} unreadable`,
   ].filter(Boolean);
@@ -88,7 +88,8 @@ function summaryOf({ cursor, searched, total, not_searched: left }: Progress, ma
 function lineOf(match: FoundMessage): string {
   const { id, partition, offset, time, payload } = match;
   const key = match.properties.headers?.['x-kafka-key'] ?? match.routing_key;
-  const body = match.payload_encoding === 'base64' ? `(${countOf(match.payload_bytes, 'byte')}, no text)` : payload;
+  const body =
+    match.payload_encoding === 'base64' ? `(${countOf(match.payload_bytes, 'byte')} of binary data)` : payload;
   const when = (time !== null && new Date(time).toJSON()) || '-';
   return printable(
     [

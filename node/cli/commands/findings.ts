@@ -5,11 +5,11 @@ import type { Finding } from '../../http-answers/index.ts';
 import { durationText } from '../format.ts';
 
 export function findingLines(findings: readonly Finding[], now = Date.now()): string[] {
-  if (findings.length === 0) return ['nothing is wrong'];
+  if (findings.length === 0) return ['no problems found'];
   return findings.flatMap(({ severity, since, text, cause, hint }) =>
     [
       `${severity}: ${text} (for ${durationText((now - since) / 1000)})`,
-      `  why: ${cause}`,
+      `  cause: ${cause}`,
       `  what to do: ${hint}`,
     ].map(printable),
   );

@@ -24,10 +24,10 @@ const columnsOf = (rows: readonly ListedGroup[]): Column<ListedGroup>[] => [
   { title: 'group', of: ({ name }) => name },
   {
     title: 'state',
-    of: ({ state, protocol }) => state ?? (protocol === 'redis' ? 'group of Redis' : 'reader by AMQP'),
+    of: ({ state, protocol }) => state ?? (protocol === 'redis' ? 'Redis group' : 'AMQP reader'),
   },
   { title: 'members', of: ({ members }) => (members === null ? '' : counted(members)), isNumber: true },
-  { title: 'behind', of: lagText, isNumber: true },
+  { title: 'lag', of: lagText, isNumber: true },
   { title: 'topics', of: ({ topics }) => topics.join(', ') },
 ];
 
@@ -40,7 +40,7 @@ const partitionColumns: readonly Column<GroupPartition>[] = [
   ...placeColumns<GroupPartition>(),
   { title: 'offset', of: ({ offset }) => (offset === null ? 'none' : counted(offset)), isNumber: true },
   { title: 'end', of: ({ end }) => counted(end ?? undefined), isNumber: true },
-  { title: 'behind', of: ({ lag }) => counted(lag ?? undefined), isNumber: true },
+  { title: 'lag', of: ({ lag }) => counted(lag ?? undefined), isNumber: true },
   { title: 'member', of: ({ member }) => member ?? '' },
 ];
 
@@ -60,17 +60,17 @@ const movedColumns: readonly Column<MovedOffset>[] = [
 
 function effectOf({ before, offset }: MovedOffset): string {
   if (before === null || before === offset) return '';
-  return before < offset ? `skips ${counted(offset - before)}` : `repeats ${counted(before - offset)}`;
+  return before < offset ? `skips ${counted(offset - before)}` : `rereads ${counted(before - offset)}`;
 }
 
 function progressOf(group: Lags, partitions: readonly GroupPartition[]): string {
   const { lag, lag_max: max = lag } = group;
-  if (partitions.length === 0) return 'reads nothing yet';
+  if (partitions.length === 0) return 'no partitions read yet';
   if (partitions.some(({ end }) => end === null))
-    return `at least ${countOf(lag, 'record')} behind: some partitions do not answer`;
+    return `at least ${countOf(lag, 'record')} behind (some partitions are not responding)`;
   if (max === lag) return lag === 0 ? 'up to date' : `${countOf(lag, 'record')} behind`;
   const without = partitions.filter(({ offset }) => offset === null).length;
-  return `${lagText(group)} records behind: it has committed nothing in ${countOf(without, 'partition')}`;
+  return `${lagText(group)} records behind (no committed offset in ${countOf(without, 'partition')})`;
 }
 
 export const groups: Programs = {
@@ -80,7 +80,7 @@ export const groups: Programs = {
     const { rows, rest } = await readRows<ListedGroup>(await api(), path, sorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else printer.table(columnsOf(rows), rows, 'no consumer groups');
-    if (rest > 0) printer.note(`${countOf(rest, 'more group')}: --limit shows more`);
+    if (rest > 0) printer.note(`${countOf(rest, 'more group')} not shown: increase --limit`);
     return 0;
   },
 
@@ -94,7 +94,7 @@ export const groups: Programs = {
     const { state, members, partitions } = group;
     printer.line(printable(`group '${name}': ${state}, ${progressOf(group, partitions)}`));
     printer.line();
-    printer.table(partitionColumns, partitions, 'no offsets are stored');
+    printer.table(partitionColumns, partitions, 'no committed offsets');
     printer.line();
     printer.table(memberColumns, members, 'no members');
     return 0;
@@ -102,9 +102,10 @@ export const groups: Programs = {
 
   reset: async ({ api, words: [name = ''], vhost, given, isJson, printer }) => {
     const [to, topic, partition, protocol] = ['to', 'topic', 'partition', 'protocol'].map((flag) => given.text(flag));
-    if (to === undefined) throw new CommandError('--to is missing: earliest, latest, an offset, a time or an age');
+    if (to === undefined)
+      throw new CommandError('--to is missing: specify earliest, latest, an offset, a time or an age');
     if (partition !== undefined && !/^\d{1,9}$/.test(partition))
-      throw new CommandError(`--partition is a whole number, and not '${partition}'`);
+      throw new CommandError(`invalid --partition '${partition}': expected a whole number`);
     const isTrial = given.has('dry-run');
     const part = partition === undefined ? {} : { partition: Number(partition) };
     const body = { to: placeText(to, printer), topic, protocol, ...part, ...(isTrial ? { dry_run: true } : {}) };
@@ -112,9 +113,11 @@ export const groups: Programs = {
     const { value } = await (await api()).ask(path, { method: 'POST', body });
     const moved = value as readonly MovedOffset[];
     if (isJson) printer.json(moved);
-    else printer.table(movedColumns, moved, `group '${name}' has no offsets: --topic names a topic`);
+    else printer.table(movedColumns, moved, `group '${name}' has no offsets. Use --topic to specify a topic`);
     if (isTrial)
-      printer.note('nothing was changed. Without --dry-run the offsets move, once the consumers are stopped');
+      printer.note(
+        'dry run: nothing was changed. To reset the offsets, stop the consumers and run the command without --dry-run',
+      );
     return 0;
   },
 
@@ -122,7 +125,7 @@ export const groups: Programs = {
     const query = { protocol: given.text('protocol') };
     await (await api()).ask(pathOf('consumer-groups', vhost, name), { method: 'DELETE', query });
     if (isJson) printer.json({ group: name, vhost, deleted: true });
-    else printer.line(`group '${name}' is deleted`);
+    else printer.line(`group '${name}' deleted`);
     return 0;
   },
 };

@@ -11,10 +11,10 @@ export const health: Programs = {
     const node = await api();
     const { value } = await node.answer('/health');
     const { status, reasons, warnings = [], findings = [] } = Object(value) as Health;
-    if (!Array.isArray(reasons)) throw new CommandError(`${node.name} answers, but is not a Warren node`);
+    if (!Array.isArray(reasons)) throw new CommandError(`${node.name} responded, but is not a Warren node`);
     if (isJson) printer.json(value);
     else {
-      printer.line(`${node.name} ${status === 'ok' ? 'serves clients' : 'does not serve clients'}`);
+      printer.line(`${node.name} ${status === 'ok' ? 'is serving clients' : 'is not serving clients'}`);
       for (const reason of reasons) printer.line(`  ${printable(reason)}`);
       const more = findings.length > 0 ? findingLines(findings) : warnings.map((text) => `warning: ${printable(text)}`);
       for (const line of more) printer.line(`  ${line}`);

@@ -12,7 +12,9 @@ type Limited = Partial<LimitsOfUser & LimitsOfVhost> & Pick<LimitsOfUser, 'value
 function ownerOf(given: Given, limit: string): { readonly path: string; readonly owner: string } {
   const [user, vhost] = [given.text('user'), given.text('vhost')];
   if ((user === undefined) === (vhost === undefined))
-    throw usageError('whose limit? Name either --user USER or --vhost VHOST; --login NAME says who asks');
+    throw usageError(
+      'specify either --user USER or --vhost VHOST for the limit. To set the user that logs in, use --login NAME',
+    );
   return user === undefined
     ? { path: pathOf('vhost-limits', vhost!, limit), owner: `virtual host '${vhost}'` }
     : { path: pathOf('user-limits', user, limit), owner: `user '${user}'` };
@@ -48,10 +50,10 @@ export const limits: Programs = {
     const isSize = limit === 'max-bytes-per-second';
     const value = /^\d+$/.test(number) ? Number(number) : isSize ? readSize(number) : null;
     if (value === null)
-      throw usageError(`VALUE must be ${isSize ? sizesAllowed : 'a whole number'}, and not '${number}'`);
+      throw usageError(`invalid VALUE '${number}': expected ${isSize ? sizesAllowed : 'a whole number'}`);
     await (await api()).ask(path, { method: 'PUT', body: { value } });
     if (isJson) printer.json({ limit, value });
-    else printer.line(`${owner} has the limit ${limit} of ${value}`);
+    else printer.line(`limit ${limit} set to ${value} for ${owner}`);
     return 0;
   },
 
@@ -59,7 +61,7 @@ export const limits: Programs = {
     const { path, owner } = ownerOf(given, limit);
     await (await api()).ask(path, { method: 'DELETE' });
     if (isJson) printer.json({ limit, deleted: true });
-    else printer.line(`${owner} has no limit ${limit} any more`);
+    else printer.line(`limit ${limit} removed for ${owner}`);
     return 0;
   },
 };

@@ -59,7 +59,8 @@ export const migrate: Programs = {
   '': async (call) => {
     const { given, printer, words } = call;
     if (given.has('check')) return (await import('../migrate/check.ts')).checkMigration(call);
-    if (words.length > 1) throw usageError(`migrate: unexpected "${words[1]}": only --check reads files`);
+    if (words.length > 1)
+      throw usageError(`migrate: unexpected argument "${words[1]}": files are accepted only with --check`);
     const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600, 'seconds');
     const here = await call.api();
     const { api: there, nodes, address, isWarren } = await openOther(words[0]!, given, here);
@@ -76,7 +77,9 @@ export const migrate: Programs = {
       if (stopping.signal.aborted) return;
       stoppedAt = performance.now();
       stopping.abort();
-      printer.note('stopping: messages in flight are stored first. A second Ctrl-C returns them to their queues');
+      printer.note(
+        'stopping after the messages in flight are stored. Press Ctrl-C again to requeue them on the source broker instead',
+      );
       setTimeout(abort, address.timeoutMilliseconds).unref();
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, stop);
@@ -93,7 +96,7 @@ export const migrate: Programs = {
       return CommandExit.done;
     } catch (error) {
       if (!stopping.signal.aborted) throw error;
-      printer.note('stopped: start the same command again to continue');
+      printer.note('stopped: run the same command again to resume');
       return CommandExit.no;
     } finally {
       for (const signal of ['SIGINT', 'SIGTERM'] as const) process.off(signal, stop);
@@ -259,12 +262,14 @@ class Migration {
   #noticeAbsent({ lasting }: Survey): readonly string[] {
     const { doubtful, gone } = this.#absences.update(lasting, performance.now());
     for (const queue of gone.filter(hasExpiry)) {
-      this.#noteOnce(`${labelOf(queue)} has expired or was deleted there: what is published for it there is dropped`);
+      this.#noteOnce(
+        `${labelOf(queue)} expired or was deleted on the source broker, which now drops messages published to that queue`,
+      );
       if ((queue.messages ?? 0) > 0) this.#expired.add(labelOf(queue));
     }
     // Clients that make and delete empty queues must not hold up the end.
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
-    return missed.map((queue) => `${labelOf(queue)}: the management API listed it until a moment ago`);
+    return missed.map((queue) => `${labelOf(queue)}: the queue has just disappeared from the management API's list`);
   }
 
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
@@ -278,7 +283,7 @@ class Migration {
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
     return [...survey.waiting].map(
       ([queue, ready]) =>
-        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the broker delivered none of them'}`,
+        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the source broker delivered none of them'}`,
     );
   }
 
@@ -290,7 +295,7 @@ class Migration {
     } catch (error) {
       if (isTransient(error) || !(error instanceof CommandError)) throw error;
       this.#importedAt = performance.now();
-      this.#noteOnce(`${error.message}; start the command again to import all that is missing`);
+      this.#noteOnce(`${error.message}; run the command again to import the missing definitions`);
       return error.message;
     }
   }
@@ -371,11 +376,12 @@ class Migration {
     const parts = [`${countOf(messages, 'message')} moved`];
     if (clients !== null) {
       if (waiting.size + pending.length + left.length === 0) parts.push('all queues are empty');
-      if (movable > 0) parts.push(`${counted(movable)} wait in ${countOf(waiting.size, 'queue')}`);
+      if (movable > 0) parts.push(`${counted(movable)} waiting in ${countOf(waiting.size, 'queue')}`);
       if (pending.length > 0) parts.push(`${countOf(pending.length, 'queue')} pending (${pending[0]})`);
-      if (streams.length > 0) parts.push(`the records of ${countOf(streams.length, 'stream')} stay there`);
+      if (streams.length > 0)
+        parts.push(`the records of ${countOf(streams.length, 'stream')} remain on the source broker`);
       if (clients.length > 0)
-        parts.push(`${countOf(clients.length, 'client')} still connected there: ${some(clients)}`);
+        parts.push(`${countOf(clients.length, 'client')} still connected to the source broker: ${some(clients)}`);
     }
     const text = parts.join(', ');
     const now = performance.now();
@@ -403,30 +409,31 @@ class Migration {
     const retained = (await this.#retained?.copy()) ?? [];
     const all = [...left, ...pending, ...streams, ...retained, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
-    else for (const line of all) printer.line(`left there: ${line}`);
+    else for (const line of all) printer.line(`not migrated: ${line}`);
     const deleted = [...this.#target.deleted];
     const reasons = [
-      deleted.length > 0 && `deleted here after messages were moved: ${deleted.join(', ')}`,
-      this.#expired.size > 0 && `expired or deleted there with messages: ${[...this.#expired].join(', ')}`,
+      deleted.length > 0 && `queues deleted on Warren after messages were moved to them: ${deleted.join(', ')}`,
+      this.#expired.size > 0 &&
+        `non-empty queues that expired or were deleted on the source broker: ${[...this.#expired].join(', ')}`,
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
       streams.length > 0 &&
         !given.has('leave-streams') &&
-        'records of streams are not moved: read them there, then add --leave-streams',
+        'stream records are not migrated: consume them from the source broker, then add --leave-streams',
       retained.length > 0 &&
         !given.has('leave-retained') &&
-        'retained MQTT messages may be missing: see above, or accept that with --leave-retained',
+        'retained MQTT messages may be missing: see above, or add --leave-retained to accept this',
       different.length > 0 &&
         !given.has('skip-unsupported') &&
-        'definitions differ: make them equal, or keep those here with --skip-unsupported',
+        'the definitions differ between the brokers: change them to match, or add --skip-unsupported to keep the definitions on Warren',
       refusal !== null && `the last import failed: ${refusal}`,
     ].filter((reason) => reason !== false);
-    if (reasons.length > 0) throw new CommandError(`not done: ${reasons.join('; ')}`);
+    if (reasons.length > 0) throw new CommandError(`migration incomplete: ${reasons.join('; ')}`);
     if (!given.has('once')) await this.#retained?.end();
     if (isJson) return;
-    const empty = `no message waits there${streams.length > 0 ? ' but the records of streams' : ''}`;
+    const empty = `no messages remain on the source broker${streams.length > 0 ? ' except stream records' : ''}`;
     printer.line(
       given.has('once')
-        ? `${empty}. Run this again after the last client has moved`
+        ? `${empty}. Run this command again after the last client has moved`
         : `done: ${empty}, and no client is connected`,
     );
   }

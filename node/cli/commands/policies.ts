@@ -48,7 +48,7 @@ export const policies: Programs = {
     const policy = { pattern, definition: definitionOf(text), priority, 'apply-to': given.text('apply-to') ?? 'all' };
     await (await api()).ask(pathOf(kindOf(call), vhost, name), { method: 'PUT', body: policy });
     if (isJson) printer.json({ vhost, name, ...policy });
-    else printer.line(`policy '${name}' is set in virtual host '${vhost}'`);
+    else printer.line(`policy '${name}' set in virtual host '${vhost}'`);
     return 0;
   },
 
@@ -57,7 +57,7 @@ export const policies: Programs = {
     const [name = ''] = words;
     await (await api()).ask(pathOf(kindOf(call), vhost, name), { method: 'DELETE' });
     if (isJson) printer.json({ vhost, name, deleted: true });
-    else printer.line(`policy '${name}' is deleted`);
+    else printer.line(`policy '${name}' deleted`);
     return 0;
   },
 };

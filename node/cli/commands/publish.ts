@@ -19,11 +19,11 @@ export const publish: Programs = {
     const { api, given, vhost, words, isJson, printer, input } = call;
     const [name = '', body] = words;
     if (name === '' && (given.text('exchange') ?? '') === '')
-      throw usageError('publish: KEY is empty: is a variable unset?');
+      throw usageError('publish: KEY is empty. Check for an unset shell variable');
     const isLines = given.has('lines');
     const file = given.text('file');
     if (body !== undefined && (file !== undefined || isLines))
-      throw usageError('publish: the message is either a word, or from a file or standard input');
+      throw usageError('publish: BODY cannot be combined with --file or --lines');
     const { exchange, address, nowhere } = await targetOf(call, propertiesOf(given));
     const source = body === undefined ? sourceOf(file, input, printer) : null;
     const messages = source === null ? just(Buffer.from(body!)) : isLines ? linesOf(source) : wholeOf(source);
@@ -68,7 +68,7 @@ async function targetOf(call: Call, properties: Record<string, unknown>): Promis
   const exchange = given.text('exchange') ?? '';
   const separator = given.text('key-separator');
   if (separator === '' || (separator !== undefined && given.has('key')))
-    throw usageError('publish: give either --key, or a --key-separator that is not empty');
+    throw usageError('publish: --key-separator must not be empty and cannot be combined with --key');
   const topic = exchange === '' ? await findTopic(await api(), vhost, name) : null;
   const chosen = chosenPartition(call, topic);
   const hasFlags = chosen !== undefined || separator !== undefined || given.has('key');
@@ -91,7 +91,9 @@ async function targetOf(call: Call, properties: Record<string, unknown>): Promis
   };
   const nowhere = (routingKey: string) => {
     if (isPartitioned) return `partition ${routingKey} is not bound to the exchange of topic '${name}'`;
-    return exchange === '' ? `there is no queue '${name}'` : `no queue of exchange '${exchange}' takes '${name}'`;
+    return exchange === ''
+      ? `queue '${name}' does not exist`
+      : `exchange '${exchange}' has no binding that matches routing key '${name}'`;
   };
   return { exchange: isPartitioned ? name : exchange, address, nowhere };
 }
@@ -106,11 +108,14 @@ function splitKey(line: Buffer, separator: string): readonly [key: string | unde
 function fail(error: CommandError, published: number, isLines: boolean, rest: readonly Outcome[] = []): never {
   if (!isLines) throw error;
   const isUnsure = error.exitCode === CommandExit.noAnswer;
-  const next = `line ${published + 1} was ${isUnsure ? 'perhaps ' : ''}not published`;
+  const next = `line ${published + 1} ${isUnsure ? 'may not have been' : 'was not'} published`;
   const before =
-    published === 0 ? '' : `, ${countOf(published, 'line')} before it ${published === 1 ? 'is' : 'are'} confirmed`;
+    published === 0 ? '' : `; ${countOf(published, 'earlier line')} ${published === 1 ? 'was' : 'were'} confirmed`;
   const later = rest.filter((outcome) => outcome === 'confirmed').length;
-  const behind = later === 0 ? '' : `, and ${later} of the ${rest.length - 1} behind it`;
+  const behind =
+    later === 0
+      ? ''
+      : `; ${later} of the next ${countOf(rest.length - 1, 'line')} ${later === 1 ? 'was' : 'were'} confirmed`;
   throw new CommandError(`${next}${before}${behind}: ${error.message}`, error.exitCode);
 }
 
@@ -134,7 +139,7 @@ function splitPair(pair: string): readonly [string, string] {
 function sourceOf(file: string | undefined, input: Input, printer: Printer): Readable {
   if (file !== undefined && file !== '-') return createReadStream(file);
   if (input.isTTY === true)
-    printer.note('the message is read from the terminal: end it with Ctrl-D on a line of its own');
+    printer.note('reading the message from the terminal. Press Ctrl-D on an empty line to finish');
   return input;
 }
 
@@ -169,7 +174,7 @@ async function* linesOf(source: Readable): AsyncGenerator<Buffer> {
 function markLength(start: Buffer): number {
   const mark = start.subarray(0, 3).toString('hex');
   if (mark.startsWith('fffe') || mark.startsWith('feff'))
-    throw usageError('publish: --lines reads text in UTF-8, and this is UTF-16: save it as UTF-8');
+    throw usageError('publish: --lines requires UTF-8, but the input is UTF-16. Save the input as UTF-8');
   return mark === 'efbbbf' ? 3 : 0;
 }
 
@@ -180,6 +185,6 @@ async function* readable(source: Readable): AsyncGenerator<Buffer> {
     yield* source as AsyncIterable<Buffer>;
   } catch (error) {
     const { code, path } = error as NodeJS.ErrnoException;
-    throw usageError(`${path === undefined ? 'standard input' : `--file ${path}`}: cannot be read (${code})`);
+    throw usageError(`cannot read ${path === undefined ? 'standard input' : `--file ${path}`} (${code})`);
   }
 }

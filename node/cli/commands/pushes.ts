@@ -31,8 +31,7 @@ export const pushes: Programs = {
   add: async (call) => {
     const value = withFlags({}, call.given);
     const missing = ['queue', 'url'].find((field) => value[field] === undefined);
-    if (missing !== undefined)
-      throw usageError(`pushes add: --${missing} is missing: "warren pushes --help" shows how`);
+    if (missing !== undefined) throw usageError(`pushes add: --${missing} is missing: see "warren pushes --help"`);
     // An earlier release lacks this route, and would store the secrets in clear as a parameter that never runs.
     await (await call.api()).read(pathOf('pushes', call.vhost), { queue: `${value.queue}`, columns: 'name' });
     return report(call, await define(call, value));
@@ -43,7 +42,9 @@ export const pushes: Programs = {
     const kept = { ...(await read(call)).definition };
     for (const field of given.all('unset')) {
       if (!Object.hasOwn(kept, field))
-        throw usageError(`--unset "${field}": the push has only ${Object.keys(kept).join(', ')}`);
+        throw usageError(
+          `--unset "${field}": the push has no such field. Its fields are ${Object.keys(kept).join(', ')}`,
+        );
       delete kept[field];
     }
     const value = withFlags(kept, given);
@@ -57,7 +58,7 @@ function withFlags(kept: Definition, given: Given): Definition {
   const take = (flag: string, read: (text: string) => unknown, field = flag) => {
     if (given.has(flag)) value[field] = read(given.text(flag)!);
   };
-  if (given.has('url') && given.has('url-file')) throw usageError('give --url or --url-file, not both');
+  if (given.has('url') && given.has('url-file')) throw usageError('--url and --url-file cannot be used together');
   for (const flag of ['queue', 'url', 'format', 'dead-letter-queue', 'aws-region', 'aws-access-key-id'])
     take(flag, String);
   for (const flag of ['concurrency', 'batch', 'rate', 'offset', 'tries']) take(flag, numberOrText);
@@ -100,14 +101,18 @@ function printPushes(rows: readonly Push[], printer: Printer): void {
     { title: 'waiting', of: (row) => counted(row.waiting ?? undefined), isNumber: true },
     { title: 'delivered', of: (row) => counted(row.delivered), isNumber: true },
     { title: 'failed', of: (row) => counted(row.failed), isNumber: true },
-    { title: 'last answer', of: lastAnswer },
+    { title: 'last response', of: lastAnswer },
   ];
   printer.table(columns, rows, 'no pushes');
   for (const { name, definition, state, waiting, reason, hint, failed_in_row: failures, last_answer: last } of rows) {
     if (definition.pending)
-      printer.line(printable(`${name}: gets no messages until the address confirms by its SubscribeURL`));
+      printer.line(
+        printable(
+          `${name}: no messages are sent until the endpoint confirms the subscription by requesting its SubscribeURL`,
+        ),
+      );
     if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));
     else if (state === 'running' && waiting !== 0 && failures && last !== undefined)
-      printer.line(printable(`${name}: messages fail: ${last.text}`));
+      printer.line(printable(`${name}: deliveries are failing: ${last.text}`));
   }
 }

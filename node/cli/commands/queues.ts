@@ -28,7 +28,7 @@ export function queueColumns(rows: readonly Queue[]): Column<Queue>[] {
   const vhost: Column<Queue> = { title: 'vhost', of: (row) => row.vhost };
   const delayed: Column<Queue> = { title: 'delayed', of: (row) => counted(row.messages_delayed), isNumber: true };
   const pushes: Column<Queue> = { title: 'pushes', of: (row) => counted(row.pushes ?? 0), isNumber: true };
-  const leaving: Column<Queue> = { title: 'leaving', of: (row) => counted(row.messages_dlx), isNumber: true };
+  const leaving: Column<Queue> = { title: 'dead-lettering', of: (row) => counted(row.messages_dlx), isNumber: true };
   return [
     ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
     { title: 'queue', of: (row) => row.name },
@@ -54,7 +54,7 @@ async function askQueue({ api, words: [name = ''], vhost }: Call, part = '', que
   } catch (error) {
     if (!(error instanceof ApiRefusal) || error.status !== 404 || (await findTopic(node, vhost, name)) === null)
       throw error;
-    throw new ApiRefusal(`'${name}' is a topic, not a queue: \`warren topics\` shows, limits and deletes it`, 404);
+    throw new ApiRefusal(`'${name}' is a topic, not a queue. Use "warren topics" to show, change or delete it`, 404);
   }
 }
 
@@ -66,7 +66,7 @@ export const queues: Programs = {
     if (isJson) printer.json(rows);
     else
       printer.table(queueColumns(rows), rows, `no queues${vhost === undefined ? '' : ` in virtual host '${vhost}'`}`);
-    if (rest > 0) printer.note(`${countOf(rest, 'more queue')}: --limit shows more`);
+    if (rest > 0) printer.note(`${countOf(rest, 'more queue')} not shown: increase --limit`);
     return 0;
   },
 
@@ -93,7 +93,7 @@ export const queues: Programs = {
       if (text !== undefined && text !== null && text !== '{}') printer.line(`${title}: ${printable(`${text}`)}`);
     }
     for (const { consumer_tag: tag, channel_details: channel, selector } of consumers as readonly Consumer[]) {
-      const selects = selector === undefined ? '' : `, selects ${selector}`;
+      const selects = selector === undefined ? '' : `, selector ${selector}`;
       printer.line(`consumer: ${printable(`${tag} on ${channel.name}${selects}`)}`);
     }
     return 0;
@@ -107,7 +107,7 @@ export const queues: Programs = {
     });
     const isNew = status === 201;
     if (isJson) printer.json({ queue: name, vhost, created: isNew });
-    else printer.line(isNew ? `queue '${name}' is there now` : `queue '${name}' was there already`);
+    else printer.line(isNew ? `queue '${name}' created` : `queue '${name}' already exists`);
     return 0;
   },
 
@@ -120,7 +120,7 @@ export const queues: Programs = {
     };
     await askQueue(call, '', { method: 'DELETE', query });
     if (isJson) printer.json({ queue: name, vhost, deleted: true });
-    else printer.line(`queue '${name}' is deleted`);
+    else printer.line(`queue '${name}' deleted`);
     return 0;
   },
 };
@@ -135,7 +135,9 @@ export const purge: Programs = {
     const messages = purged === undefined ? undefined : Number(purged);
     if (isJson) printer.json({ queue: name, vhost, purged: messages ?? null });
     else
-      printer.line(`queue '${name}' is purged${messages === undefined ? '' : ` of ${countOf(messages, 'message')}`}`);
+      printer.line(
+        `queue '${name}' purged${messages === undefined ? '' : `: ${countOf(messages, 'message')} deleted`}`,
+      );
     return 0;
   },
 };

@@ -23,7 +23,9 @@ export const get: Programs = {
     const transport = new HttpTransport(await api(), vhost);
     if (given.has('ack')) {
       if (given.has('key') || given.has('partition'))
-        throw usageError('get: --ack takes messages out of a queue, and --key and --partition read a topic');
+        throw usageError(
+          'get: --ack is only for queues and cannot be combined with --key or --partition, which are only for topics',
+        );
       const taken = await transport.take(queue, count, 0);
       await printAndSettle(call, taken);
       return endOf(call, queue, taken.messages.length);
@@ -63,7 +65,7 @@ async function topicReaderOf(
   const topic = await findTopic(await api(), vhost, name);
   const [key, chosen] = [given.text('key'), chosenPartition(call, topic)];
   if (topic === null && key !== undefined)
-    throw new CommandError(`--key reads a topic, and there is none named '${name}' in virtual host '${vhost}'`);
+    throw new CommandError(`--key requires a topic, but topic '${name}' does not exist in virtual host '${vhost}'`);
   if (topic === null) return null;
   // Without an offset a plain stream can be looked at like a queue, but not consumed.
   const needsOffset = isConsuming && topic.partitions[0]!.stream === name && offset === undefined;
@@ -85,7 +87,7 @@ async function printFrom(call: Call, topic: TopicReader, count: number): Promise
     for (const message of messages) await call.printer.write(shown(message, call));
     printed += messages.length;
   }
-  if (printed === 0 && !call.isJson) call.printer.note(`topic '${call.words[0]}' has no such records`);
+  if (printed === 0 && !call.isJson) call.printer.note(`topic '${call.words[0]}' has no matching records`);
   if (printed < count) await noteOpenTransaction(call);
   return printed === 0 ? 1 : 0;
 }
@@ -169,11 +171,10 @@ async function printAndSettle(call: Call, { messages, settle }: Taken, isStopped
   }
   const milliseconds = performance.now() - begun;
   const problem = await settle(printed);
-  if (problem !== null) call.printer.note(`warren: some of the last ${printed} messages will come again: ${problem}`);
+  if (problem !== null)
+    call.printer.note(`warren: some of the last ${printed} messages will be redelivered: ${problem}`);
   if (printed < messages.length && !isStopped())
-    throw new CommandError(
-      `the reader of the output has ended: ${countOf(messages.length - printed, 'message')} returned to the queue`,
-    );
+    throw new CommandError(`the output was closed: ${countOf(messages.length - printed, 'message')} requeued`);
   return { printed, milliseconds };
 }
 
@@ -227,6 +228,6 @@ const textOf = (value: unknown): string => (typeof value === 'string' ? value : 
 /** A terminal would carry out the control characters of a message. A file or a program gets the bytes as they are. */
 function forReader(body: Buffer, isText: boolean, printer: Printer): Buffer {
   if (!printer.isTerminal) return body;
-  if (!isText) return Buffer.from(`(${countOf(body.length, 'byte')} that are no text: --json shows them)`);
+  if (!isText) return Buffer.from(`(${countOf(body.length, 'byte')} of binary data: use --json to see the content)`);
   return Buffer.from(body.toString('utf8').split('\n').map(printable).join('\n'));
 }

@@ -11,14 +11,14 @@ async function show(call: Call): Promise<number> {
   const { printer, isJson, words } = call;
   const status = await (await call.api()).read<Redrive>(pathFor(call));
   const { state, total, moved, on_their_way: departing = 0 } = status;
-  const late = departing === 0 ? '' : `, ${departing} of them still on their way`;
+  const late = departing === 0 ? '' : `, ${departing} of them still in transit`;
   if (isJson) printer.json(status);
   else
     printer.line(
       `the redrive of queue '${words[0]}' is ${state}: ${moved} of ${countOf(total, 'message')} moved${late}`,
     );
   if (!isJson && state === 'failed')
-    printer.line('a message has no queue to go to: declare the queue that it died in, or choose another one with --to');
+    printer.line('a message has no destination queue. Declare its source queue, or choose another queue with --to');
   return state === 'failed' ? 1 : 0;
 }
 

@@ -27,11 +27,13 @@ export const restore: Programs = {
     const maxAge = age === undefined ? null : readAgeLimit(age);
     const done = await inSession(
       call,
-      'stopped: the same command continues the restore',
+      'stopped: run the same command again to resume the restore',
       async ({ store, key, patience, reporter }) => {
         const { manifest, contents, skipped } = await chooseBackup(store, key, given.text('backup'), asked);
         if (skipped !== undefined)
-          reporter.note(`the newer backup ${skipped} lacks ${describeScope(asked)}, so this is an earlier one`);
+          reporter.note(
+            `the newer backup ${skipped} does not contain ${describeScope(asked)}, so an older backup is used`,
+          );
         const wish: Wish | null = asked ?? manifest.scope ?? null;
         for (const one of contents.missing) reporter.note(`the backup was incomplete: ${one}`);
         const api = await call.api();
@@ -58,7 +60,9 @@ export const restore: Programs = {
     if (isJson) printer.json({ backup: manifest.id, streams, queues, messages, repeated: isRepeated });
     else if (isRepeated)
       printer.line(
-        `${wish!.topic === undefined ? 'queue' : 'topic'} '${wish!.as ?? wish!.topic ?? wish!.queue}' was restored from ${from} before, and got nothing again. For another copy use --as, or delete it first`,
+        `${wish!.topic === undefined ? 'queue' : 'topic'} '${wish!.as ?? wish!.topic ?? wish!.queue}' has ` +
+          `already been restored from ${from}, so nothing was added. To restore it again, use --as or delete it ` +
+          'first',
       );
     else
       printer.line(
@@ -109,9 +113,9 @@ async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string |
 function wishOf(call: Call): Wish | null {
   const [scope, as] = [scopeOf(call), call.given.text('as')];
   if (as === undefined) return scope;
-  if (as === '') throw usageError('a name is empty: is a variable unset?');
-  if (as.startsWith('amq.')) throw usageError(`--as ${as}: names that begin with amq. are the broker's own`);
-  if (scope === null || isVhost(scope)) throw usageError('--as needs --topic or --queue');
+  if (as === '') throw usageError('a name is empty. Check for an unset shell variable');
+  if (as.startsWith('amq.')) throw usageError(`--as ${as}: names that begin with amq. are reserved`);
+  if (scope === null || isVhost(scope)) throw usageError('--as requires --topic or --queue');
   return { ...scope, as };
 }
 

@@ -35,9 +35,9 @@ export const shovels: Programs = {
     const { vhost, words, isJson, printer } = call;
     const outcome = await define(call, definitionOf(call));
     const { status = 'finished', reason = null, hint = null } = (await awaitStart(call)) ?? {};
-    const news = reason === null ? `and is ${status}` : `but moves nothing: ${reason}; ${hint}`;
+    const news = reason === null ? `and is ${status}` : `but is not moving messages: ${reason}; ${hint}`;
     if (isJson) printer.json({ vhost, name: words[0], [outcome]: true, status, reason, hint });
-    else printer.line(printable(`shovel '${words[0]}' is ${outcome}, ${news}`));
+    else printer.line(printable(`shovel '${words[0]}' was ${outcome} ${news}`));
     return 0;
   },
 };
@@ -47,7 +47,7 @@ function definitionOf(call: Call): Definition {
   for (const side of ['src', 'dest']) {
     const [uris, vhost] = [urisIn(call, `${side}-uri`), call.given.text(`${side}-vhost`)];
     if (uris !== undefined && vhost !== undefined)
-      throw usageError(`leave out --${side}-vhost: the URI ends with its vhost`);
+      throw usageError(`--${side}-vhost cannot be combined with a URI. Specify the virtual host at the end of the URI`);
     fields[`${side}-uri`] = uris ?? `amqp:///${encodeURIComponent(vhost ?? call.vhost)}`;
     if (`${side}-address` in fields) fields[`${side}-protocol`] = 'amqp10';
   }

@@ -30,7 +30,7 @@ export const listenersOf = ({ listeners = [] }: ClusterNode): Listener[] =>
     .map((listener) => ({ ...listener, protocol: listener.protocol.replace(/\/ssl$/, 's') }));
 
 const stateOf = ({ running, being_drained: isDrained }: ClusterNode): string =>
-  running ? (isDrained ? 'drained' : 'runs') : 'DOWN';
+  running ? (isDrained ? 'drained' : 'running') : 'DOWN';
 
 export const status: Programs = {
   '': async ({ api, isJson, printer }) => {
@@ -48,10 +48,10 @@ export const status: Programs = {
     const rate = (count: string) => rateText(rateOf(overview, count));
     const up = nodes.filter(({ running }) => running).length;
     printer.line(
-      `cluster ${name}: ${up} of ${countOf(nodes.length, 'node')} up, asked ${overview.node} at ${node.name}`,
+      `cluster ${name}: ${up} of ${countOf(nodes.length, 'node')} up, reported by ${overview.node} at ${node.name}`,
     );
     printer.line(
-      `messages: ${counted(totals.messages_ready)} ready, ${counted(totals.messages_unacknowledged)} with consumers; ` +
+      `messages: ${counted(totals.messages_ready)} ready, ${counted(totals.messages_unacknowledged)} unacked; ` +
         `${rate('publish')} in, ${rate('deliver_get')} out, ${rate('ack')} acknowledged`,
     );
     printer.line(
@@ -67,7 +67,7 @@ export const status: Programs = {
         { title: 'node', of: (row) => row.name },
         { title: 'state', of: stateOf },
         { title: 'release', of: ({ version = '' }) => version },
-        { title: 'for', of: ({ uptime }) => durationText(uptime === undefined ? null : uptime / 1000) },
+        { title: 'uptime', of: ({ uptime }) => durationText(uptime === undefined ? null : uptime / 1000) },
         { title: 'memory', of: (row) => (row.running ? bytesText(row.mem_used) : ''), isNumber: true },
         { title: 'disk free', of: (row) => (row.running ? bytesText(row.disk_free) : ''), isNumber: true },
         { title: 'ports', of: ports },

@@ -18,20 +18,20 @@ const columnsOf = (rows: readonly Queue[]): Column<Queue>[] => [
   { title: 'stream', of: ({ name }) => name },
   { title: 'records', of: ({ messages }) => counted(messages), isNumber: true },
   { title: 'bytes', of: (row) => bytesText(row.message_bytes), isNumber: true },
-  { title: 'goes back', of: ({ first_time: time }) => ageText(time), isNumber: true },
+  { title: 'oldest', of: ({ first_time: time }) => ageText(time), isNumber: true },
   { title: 'first', of: (row) => counted(row.first_offset), isNumber: true },
   { title: 'next', of: (row) => counted(row.next_offset), isNumber: true },
   { title: 'readers', of: ({ consumers }) => counted(consumers), isNumber: true },
-  { title: 'behind', of: ({ behind }) => (behind === null ? '' : counted(behind)), isNumber: true },
+  { title: 'lag', of: ({ behind }) => (behind === null ? '' : counted(behind)), isNumber: true },
   { title: 'in', of: rateOf('publish'), isNumber: true },
   { title: 'state', of: ({ state }) => (state === 'running' ? '' : state) },
 ];
 
 const readerColumns: readonly Column<StreamReader>[] = [
   { title: 'reader', of: ({ name }) => name },
-  { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
+  { title: 'lag', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
   { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
-  { title: 'reads', of: ({ ack_rate: rate }) => rateText(rate ?? undefined), isNumber: true },
+  { title: 'rate', of: ({ ack_rate: rate }) => rateText(rate ?? undefined), isNumber: true },
   { title: 'user', of: ({ user = '' }) => user },
   { title: 'node', of: ({ node = '' }) => node },
   {
@@ -45,7 +45,7 @@ const readerColumns: readonly Column<StreamReader>[] = [
 
 const groupColumns: readonly Column<StreamGroup>[] = [
   { title: 'consumer group', of: ({ name }) => name },
-  { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
+  { title: 'lag', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
   { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
   {
     title: 'state',
@@ -65,7 +65,7 @@ export const streams: Programs = {
     const { rows, rest } = await readRows<Queue>(await api(), path, queueSorting, wanted);
     if (isJson) printer.json(rows);
     else printer.table(columnsOf(rows), rows, 'no streams');
-    if (rest > 0) printer.note(`${countOf(rest, 'more stream')}: --limit shows more`);
+    if (rest > 0) printer.note(`${countOf(rest, 'more stream')} not shown: increase --limit`);
     return 0;
   },
 
@@ -105,11 +105,7 @@ export const streams: Programs = {
     const { status, headers } = await (await api()).ask(path, { method: 'PUT', body });
     const isNew = status === 201;
     const added = isNew ? 0 : Number(headers['x-added-partitions'] ?? 0);
-    const outcome = isNew
-      ? 'is there now'
-      : added > 0
-        ? `has got ${countOf(added, 'more partition')}`
-        : 'was there already';
+    const outcome = isNew ? 'created' : added > 0 ? `extended by ${countOf(added, 'partition')}` : 'already exists';
     if (isJson)
       printer.json({ stream: name, vhost, created: isNew, ...(added > 0 ? { added_partitions: added } : {}) });
     else printer.line(`stream '${name}' ${outcome}`);
@@ -127,7 +123,7 @@ export const streams: Programs = {
     if (isJson) printer.json({ stream: name, vhost, deleted: true });
     else
       printer.line(
-        `stream '${name}' is deleted${partitions === null ? '' : `, with ${countOf(partitions, 'partition')}`}`,
+        `stream '${name}' deleted${partitions === null ? '' : `, including ${countOf(partitions, 'partition')}`}`,
       );
     return 0;
   },
@@ -136,7 +132,7 @@ export const streams: Programs = {
 /** Throws if there is no such queue, or it is no stream. */
 async function streamNamed(api: Api, vhost: string, name: string): Promise<Queue> {
   const queue = await api.read<Queue>(pathOf('queues', vhost, name));
-  if (queue.type !== 'stream') throw new CommandError(`queue '${name}' is no stream: warren queues works with it`);
+  if (queue.type !== 'stream') throw new CommandError(`queue '${name}' is not a stream. Use "warren queues" instead`);
   return queue;
 }
 
@@ -151,7 +147,7 @@ async function partitionsOf(api: Api, vhost: string, name: string): Promise<numb
   );
   if (bindings.some(({ arguments: own }) => 'x-stream-partition-order' in own))
     throw new CommandError(
-      `${api.name} does not know '${name}' as a topic: if it runs an earlier release, ask another node`,
+      `${api.name} does not recognize '${name}' as a topic. If that node runs an older release, connect to another node`,
     );
   return 0;
 }

@@ -7,7 +7,7 @@ import type { Connection, Overview, Queue } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
-import { counted, rateText } from '../format.ts';
+import { countOf, rateText } from '../format.ts';
 import { type Column, tableLines } from '../table.ts';
 import { connectionColumns, connectionSorting } from './connections.ts';
 import { queueColumns, queueSorting } from './queues.ts';
@@ -78,7 +78,7 @@ async function watch<T>(call: Call, view: View<T>): Promise<number> {
           if (error instanceof CommandError) return [error.message];
           throw error;
         });
-      const help = `by ${sort}, every ${seconds} s. s: sort by another column, q: end`;
+      const help = `sorted by ${sort}, refreshed every ${seconds} s. s: change the sort column, q: quit`;
       if (!(await printer.write(`${clear}${[help, ...lines].map(printable).join('\n')}`))) break;
       if ((await keys.next(seconds * 1000)) !== 's') continue;
       const names = Object.keys(view.sorting);
@@ -96,7 +96,7 @@ async function headOf(node: Api): Promise<string[]> {
   const { cluster_name: name, queue_totals: totals, object_totals: objects } = overview;
   const rates = `${rateText(rateOf(overview, 'publish'))} in, ${rateText(rateOf(overview, 'deliver_get'))} out`;
   return [
-    `cluster ${name}: ${counted(totals.messages_ready)} messages ready, ${rates}, ${counted(objects.connections)} connections`,
+    `cluster ${name}: ${countOf(totals.messages_ready, 'message')} ready, ${rates}, ${countOf(objects.connections, 'connection')}`,
   ];
 }
 

@@ -17,9 +17,9 @@ const sorting = { name: 'name', records: 'records', bytes: 'bytes', in: 'publish
 
 function retentionText({ milliseconds, bytes, compacted }: Retention): string {
   const limits = [
-    ...(compacted ? ['the latest record of each key'] : []),
+    ...(compacted ? ['the latest record for each key'] : []),
     ...(milliseconds === null ? [] : [durationText(milliseconds / 1000)]),
-    ...(bytes === null ? [] : [`${bytesText(bytes)} a partition`]),
+    ...(bytes === null ? [] : [`${bytesText(bytes)} per partition`]),
   ];
   return limits.length === 0 ? 'everything' : limits.join(', ');
 }
@@ -51,7 +51,7 @@ export const topics: Programs = {
     const { rows, rest } = await readRows<ListedTopic>(await api(), path, sorting, wantedBy(given));
     if (isJson) printer.json(rows);
     else printer.table(columnsOf(rows), rows, 'no topics');
-    if (rest > 0) printer.note(`${countOf(rest, 'more topic')}: --limit shows more`);
+    if (rest > 0) printer.note(`${countOf(rest, 'more topic')} not shown: increase --limit`);
     return 0;
   },
 
@@ -65,7 +65,7 @@ export const topics: Programs = {
     } = call;
     const body = { ...changesOf(call.given), if: 'absent' };
     await (await api()).ask(pathOf('topics', vhost, name), { method: 'PUT', body });
-    return report(call, 'is there now', true);
+    return report(call, 'created', true);
   },
 
   change: async (call) => {
@@ -76,23 +76,23 @@ export const topics: Programs = {
     } = call;
     const changes = changesOf(call.given);
     if (changes.partitions === undefined && Object.keys(changes.settings).length === 0)
-      throw usageError('topics change: name what to change, such as --max-age 30d or --partitions 6');
+      throw usageError('topics change: specify what to change, such as --max-age 30d or --partitions 6');
     const body = { ...changes, if: 'present' };
     const { headers } = await (await api()).ask(pathOf('topics', vhost, name), { method: 'PUT', body });
     if (Number(headers['x-added-partitions']) > 0) call.printer.note(keysMoveNote);
-    return report(call, 'is changed', false);
+    return report(call, 'changed', false);
   },
 
   delete: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
     await (await api()).ask(pathOf('topics', vhost, name), { method: 'DELETE' });
     if (isJson) printer.json({ topic: name, vhost, deleted: true });
-    else printer.line(`topic '${name}' is deleted, with its records`);
+    else printer.line(`topic '${name}' and its records deleted`);
     return 0;
   },
 };
 
 export const keysMoveNote =
-  'with more partitions most keys get another one, so their new records can overtake their old ones';
+  'most keys now map to a different partition, so new records for a key may be consumed before its older records';
 
 export async function showTopic(call: Call): Promise<number> {
   const { api, words, vhost, isJson, printer } = call;
@@ -125,19 +125,19 @@ async function report(
     effective_settings: known,
   } = status === 200 ? (value as Topic) : ({} as Partial<Topic>);
   const state =
-    retention === undefined
-      ? ''
-      : `: it has ${countOf(partitions, 'partition')}, and keeps ${retentionText(retention)}`;
+    retention === undefined ? '' : `: it has ${countOf(partitions, 'partition')} and keeps ${retentionText(retention)}`;
   if (isJson) printer.json({ topic: name, vhost, created: isNew, partitions, retention, settings });
   else printer.line(`topic '${name}' ${done}${state}`);
   if ((given.has('max-age') || given.has('max-bytes')) && settings?.['cleanup.policy'] === 'compact')
-    printer.note('an age or a size has no effect on a topic that is only compacted: --cleanup compact,delete has both');
+    printer.note(
+      '--max-age and --max-bytes have no effect on a topic whose cleanup policy is compact. Use --cleanup compact,delete to apply them',
+    );
   if (retention !== undefined && isShortened(settings!, retention))
-    printer.note('a policy shortens the limits of this topic: `warren policies` lists them');
+    printer.note('a policy sets a lower retention limit for this topic. Run "warren policies" to list the policies');
   for (const setting of given.all('unset'))
     if (known !== undefined && !Object.hasOwn(known, setting))
       printer.note(
-        `there is no topic setting '${printable(setting)}': \`warren topics show\` lists those that are set`,
+        `unknown topic setting '${printable(setting)}'. Run "warren topics show" to list the topic's settings`,
       );
   return 0;
 }
@@ -153,7 +153,7 @@ const unlimited = /^(-1|none|unlimited|for ?ever)$/i;
 function changesOf(given: Given): { readonly partitions?: number; readonly settings: Record<string, string | null> } {
   const settings = new Map<string, string | null>();
   const set = (name: string, value: string | null) => {
-    if (settings.has(name)) throw usageError(`the flags name ${name} twice`);
+    if (settings.has(name)) throw usageError(`${name} is specified more than once`);
     settings.set(name, value);
   };
   const [age, bytes, cleanup] = ['max-age', 'max-bytes', 'cleanup'].map((flag) => given.text(flag));
@@ -177,5 +177,5 @@ function changesOf(given: Given): { readonly partitions?: number; readonly setti
 export function readAgeLimit(text: string): number {
   const age = unlimited.test(text) ? -1 : readAge(text);
   if (typeof age === 'number') return age;
-  throw new CommandError(`--max-age is '${text}', and ${age ?? `not ${agesAllowed}, or forever`}`);
+  throw new CommandError(`invalid --max-age '${text}': ${age ?? `expected ${agesAllowed}, or forever`}`);
 }

@@ -8,7 +8,8 @@ import { CommandError } from '../errors.ts';
 import { counted, countOf, durationText } from '../format.ts';
 import type { Column } from '../table.ts';
 
-const silence = 'a coordinator does not answer, so transactions may be missing: see "warren status"';
+const silence =
+  'a transaction coordinator is not responding, so the list of transactions may be incomplete: see "warren status"';
 
 const columnsOf = (rows: readonly Transaction[]): Column<Transaction>[] => [
   ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: Transaction) => row.vhost }] : []),
@@ -29,9 +30,9 @@ export const transactions: Programs = {
     const query = { topic: given.text('topic'), limit: given.whole('limit', 100, 1, 1_000) };
     const { items, total_count: total, complete } = await (await api()).read<Transactions>(path, query);
     if (isJson) printer.json(items);
-    else printer.table(columnsOf(items), items, complete ? 'no open transactions' : 'no transactions are known');
+    else printer.table(columnsOf(items), items, complete ? 'no open transactions' : 'no transactions found');
     if (total > items.length)
-      printer.note(`${countOf(total - items.length, 'more transaction')}: use --limit, --vhost or --topic`);
+      printer.note(`${countOf(total - items.length, 'more transaction')} not shown: use --limit, --vhost or --topic`);
     if (!complete) printer.note(silence);
     return 0;
   },
@@ -40,7 +41,7 @@ export const transactions: Programs = {
     const number = given.whole('number', 0, 1, Number.MAX_SAFE_INTEGER) || (await findNumber(await api(), vhost, id));
     await (await api()).ask(`${pathOf('transactions', vhost)}/abort`, { method: 'POST', body: { id, number } });
     if (isJson) printer.json({ id, vhost, number, aborted: true });
-    else printer.line(printable(`transaction ${number} of '${id}' is aborted`));
+    else printer.line(printable(`transaction ${number} of '${id}' aborted`));
     return 0;
   },
 };

@@ -29,7 +29,7 @@ export const upgrade: Programs = {
     const node = await call.api();
     if ((await readState(node)).state === 'finishing')
       throw new CommandError(
-        'too late for a hold: all nodes run the new release, and its features are coming into force',
+        'it is too late to hold the upgrade: all nodes run the new release, and its features are being enabled',
       );
     // The time makes each hold a new one, whose hours count from the beginning.
     await node.ask(holdPath, { method: 'PUT', body: { value: { hours, given: new Date().toISOString() } } });
@@ -55,7 +55,7 @@ async function show({ api, isJson, printer }: Call, state: UpgradeState): Promis
   else {
     for (const line of [progressText(state), holdText(state)]) printer.line(line);
     printer.line();
-    const release = { title: 'release', of: ({ version }: (typeof nodes)[number]) => version ?? 'no answer' };
+    const release = { title: 'release', of: ({ version }: (typeof nodes)[number]) => version ?? 'no response' };
     printer.table([{ title: 'node', of: ({ name }) => name }, release], nodes, '');
   }
   return 0;
@@ -65,27 +65,30 @@ function progressText({ state, older_nodes: older, machine_version: version }: U
   switch (state) {
     case 'none':
       return version === null
-        ? 'the upgrade has not begun: all nodes run an earlier release than this command'
-        : 'no upgrade is in progress: all features of this release are in force, and no node can return to a release without them';
+        ? 'the upgrade has not started: all nodes run an older release than this command'
+        : 'no upgrade is in progress: all features of this release are enabled, and nodes cannot be rolled back to a release without them';
     case 'replacing':
-      return `the upgrade is in progress, and each node can return to the earlier release. Not replaced yet: ${older.join(', ')}`;
+      return `the upgrade is in progress, and nodes can still be rolled back. Not upgraded yet: ${older.join(', ')}`;
     case 'held':
-      return 'all nodes are replaced, and each can return to the earlier release. New features wait for "warren upgrade finish"';
+      return 'all nodes are upgraded and can still be rolled back. Run "warren upgrade finish" to enable the new features';
     case 'finishing':
-      return 'all nodes are replaced, and the new features are coming into force';
+      return 'all nodes are upgraded, and the new features are being enabled';
   }
 }
 
 function holdText({ state, hold }: UpgradeState): string {
   if (hold === null)
     return state === 'replacing'
-      ? 'no hold: the upgrade is final as soon as the last node is replaced. "warren upgrade hold" keeps the way back open'
+      ? 'no hold: the upgrade becomes final as soon as the last node is upgraded. Run "warren upgrade hold" to keep a rollback possible'
       : 'no hold';
   const which = state === 'none' ? 'the next upgrade' : 'the upgrade';
   if (hold.hours === null)
-    return `${which} is held without an end, because the global parameter ${holdParameter} has no valid hours: "warren upgrade hold" sets them`;
-  if (hold.until !== null) return `${which} is held until ${hold.until}`;
-  return `${which} is held until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
+    return (
+      `${which} is on hold indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +
+      'value. Run "warren upgrade hold" to set it'
+    );
+  if (hold.until !== null) return `${which} is on hold until ${hold.until}`;
+  return `${which} is on hold until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
 }
 
 /** A node of release 0.2 lacks the route. As it still serves, no later version is in force, and the nodes of its release are the older ones. */

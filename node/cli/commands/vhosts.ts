@@ -25,14 +25,14 @@ export const vhosts: Programs = {
     const body = description === undefined ? {} : { description };
     const { status } = await (await api()).ask(pathOf('vhosts', name), { method: 'PUT', body });
     if (isJson) printer.json({ vhost: name, created: status === 201 });
-    else printer.line(`virtual host '${name}' ${status === 201 ? 'is there now' : 'was there already'}`);
+    else printer.line(`virtual host '${name}' ${status === 201 ? 'created' : 'already exists'}`);
     return 0;
   },
 
   delete: async ({ api, words: [name = ''], isJson, printer }) => {
     await (await api()).ask(pathOf('vhosts', name), { method: 'DELETE' });
     if (isJson) printer.json({ vhost: name, deleted: true });
-    else printer.line(`virtual host '${name}' is deleted, with everything in it`);
+    else printer.line(`virtual host '${name}' and its contents deleted`);
     return 0;
   },
 };

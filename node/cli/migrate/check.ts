@@ -56,7 +56,10 @@ export async function checkMigration(call: Call): Promise<number> {
     for (const word of words) await check.read(word, here);
   };
   const isNamed = (given.text('http') ?? environment.WARREN_CLI_HTTP) !== undefined;
-  if (!isNamed) printer.note('checking against a temporary node with default settings; --http names your own cluster');
+  if (!isNamed)
+    printer.note(
+      'checking against a temporary node with default settings; use --http to check against your own cluster',
+    );
   await (isNamed ? readAll(await call.api()) : withScratchNode(readAll));
   check.print();
   return check.blocked.length === 0 ? CommandExit.done : CommandExit.no;
@@ -84,7 +87,8 @@ class Check {
     if (!existsSync(word) && word.includes(':')) return this.#readBroker(word, here);
     if (statSync(word, { throwIfNoEntry: false })?.isDirectory())
       throw usageError(
-        `${word} is a folder, and a Warren node reads only one configuration file. Join the files, and check the result: cat rabbitmq.conf ${join(word, '*.conf')} > warren.conf`,
+        `${word} is a directory, but a Warren node reads only one configuration file. Concatenate the files and ` +
+          `check the result: cat rabbitmq.conf ${join(word, '*.conf')} > warren.conf`,
       );
     const text = decodeText(readFile('', word));
     if (!text.ok) throw usageError(`${word}: ${text.error}`);
@@ -105,7 +109,7 @@ class Check {
     try {
       definitions = Object(JSON.parse(text));
     } catch (error) {
-      throw usageError(`${file} is not JSON: ${(error as Error).message}`);
+      throw usageError(`${file} is not valid JSON: ${(error as Error).message}`);
     }
     const vhost = this.#call.given.text('vhost');
     // The export of a single virtual host does not name it in its items.
@@ -128,13 +132,16 @@ class Check {
     for (const [section, count] of Object.entries(counts))
       if (count > 0) this.moves.push(`${section.replaceAll('_', ' ')}: ${counted(count)}`);
     this.blocked.push(
-      ...notesOf(invalid, 'Correct or delete it, because it stops the whole import.'),
-      ...notesOf(unsupported, 'Replace it before the migration, or leave it out with --skip-unsupported.'),
+      ...notesOf(invalid, 'Correct or delete this definition. Otherwise the whole import fails.'),
+      ...notesOf(unsupported, 'Replace this definition before the migration, or skip it with --skip-unsupported.'),
     );
     if (!isComplete)
-      this.blocked.push({ what: 'The check stopped after these problems', step: 'Fix them, and check again.' });
-    this.differences.push(...notesOf(skipped, 'It is left out. Check that no client depends on it.'));
-    this.differences.push(...notesOf(warnings, 'Resolve this before the clients that depend on it move.'));
+      this.blocked.push({
+        what: 'The check stopped after these problems',
+        step: 'Fix the problems and run the check again.',
+      });
+    this.differences.push(...notesOf(skipped, 'The import skips this definition. Check that no client depends on it.'));
+    this.differences.push(...notesOf(warnings, 'Resolve this before you migrate the clients that depend on it.'));
     // The remaining rules expect well-formed items.
     if (invalid.length > 0) return;
     this.differences.push(...migrationNotesOf(definitions, {}, undefined), ...differencesOf(definitions));
@@ -157,7 +164,7 @@ class Check {
           what: line,
           step:
             details.keys === undefined
-              ? 'A node starts, and logs this warning. Resolve it before you use the file.'
+              ? 'A node starts with this file, but logs this warning. Resolve the warning before you use the file.'
               : 'You can remove these lines.',
         });
   }
@@ -185,7 +192,7 @@ class Check {
           (error: NodeJS.ErrnoException) =>
             this.blocked.push({
               what: `The messages of vhost '${name}' cannot be read over AMQP: ${error.message || error.code}`,
-              step: `Give user '${address.user}' permissions for that virtual host, or name another address with --from-amqp.`,
+              step: `Grant user '${address.user}' permissions for that virtual host, or specify another address with --from-amqp.`,
             }),
         );
     } finally {
@@ -205,7 +212,7 @@ class Check {
     if (exclusive.length > 0)
       this.differences.push({
         what: `Exclusive queues do not move, because their clients declare them: ${named(exclusive)}`,
-        step: 'Let these clients listen to both brokers until the last publisher has moved.',
+        step: 'Connect these clients to both brokers until the last publisher has moved.',
       });
   }
 
@@ -232,13 +239,15 @@ class Check {
     const notes: Note[] = [];
     if (closed.length > 0)
       notes.push({
-        what: `RabbitMQ listens for ${closed.join(', ')}, and a Warren node opens these ports only if it is configured to`,
+        what: `RabbitMQ listens for ${closed.join(', ')}, but a Warren node does not open these ports by default`,
         step: `Set ${closed.map((one) => listenerSettings[one]).join(', ')} on each node.`,
       });
     if (this.#hasSessions || protocols.some((one) => one.includes('mqtt')))
       notes.push(
         {
-          what: 'MQTT clients with a clean session have no session to move. Such a client misses the messages that are published to the broker that it is not connected to',
+          what:
+            'MQTT clients with a clean session have no session to migrate. During the migration, they miss ' +
+            'messages that are published to the other broker',
           step: 'Move these clients together with their publishers, or give them persistent sessions before the migration.',
         },
         {
@@ -255,8 +264,10 @@ class Check {
     differences.push(...pluginDifferencesOf([...this.#plugins]), ...this.#protocolNotes());
     if (this.#settings === null ? this.#hasDefinitions : this.#settings['consumer.timeout.milliseconds'] === 0)
       differences.push({
-        what: 'RabbitMQ closes the channel of a consumer that holds a message for 30 minutes, and Warren has no such timeout by default',
-        step: 'If you rely on it, set consumer.timeout.milliseconds.',
+        what:
+          'RabbitMQ closes the channel of a consumer that leaves a message unacknowledged for 30 minutes, but ' +
+          'Warren has no such timeout by default',
+        step: 'If you rely on this timeout, set consumer.timeout.milliseconds.',
       });
     if (isJson) return printer.json({ moves, differences, blocked });
     const linesOf = ({ what, step }: Note) => `${what}\n    → ${step}`;

@@ -3,43 +3,55 @@
 import type { Flags } from '../command.ts';
 
 export const otherFlags: Flags = {
-  'from-user': { value: 'NAME', about: 'administrator over there; default: guest' },
-  'from-password-file': { value: 'FILE', about: "a file with that user's password in its first line" },
-  'from-ca-file': { value: 'FILE', about: 'the certificates to trust over there, if they are not public ones' },
+  'from-user': { value: 'NAME', about: 'an administrator on the source broker; default: guest' },
+  'from-password-file': { value: 'FILE', about: "a file with that user's password on the first line" },
+  'from-ca-file': {
+    value: 'FILE',
+    about: 'a file with the CA certificates of the source broker, if it uses a private CA',
+  },
   'from-amqp': {
     value: 'HOST:PORT',
-    about: 'where it listens for AMQP, if not at the same host; amqps://HOST:PORT: with TLS',
+    about:
+      "the source broker's AMQP address, if its host differs from the management API's; use amqps://HOST:PORT for TLS",
   },
   'from-mqtt': {
     value: 'ADDRESSES',
     about:
-      'its MQTT address as HOST:PORT or mqtts://HOST:PORT, if that is on another host; one for each node of --from-nodes',
+      "the source broker's MQTT address (HOST:PORT or mqtts://HOST:PORT), if its host differs; specify one " +
+      'address for each node in --from-nodes',
   },
   'retained-topics': {
     value: 'FILE',
-    about: 'the topics of its retained MQTT messages; without this flag, the command shows how to list them',
+    about:
+      'a file that lists the topics with retained MQTT messages; without this flag, the command shows how to create the file',
   },
   'from-nodes': {
     value: 'ADDRESSES',
     about:
-      'the management API of each of its nodes, separated by commas: needed for the delayed and retained messages of a cluster',
+      'the comma-separated management API addresses of all source nodes; required to find the delayed and retained messages of a cluster',
   },
   timeout: {
     value: 'SECONDS',
     about:
-      'how long to wait for an AMQP answer, for a queue that cannot be emptied, and for messages in flight after Ctrl-C; default: 30',
+      'how long to wait for an AMQP response, for a queue that cannot be emptied, and for messages in flight after Ctrl-C; default: 30',
   },
-  'statistics-age': { value: 'SECONDS', about: 'how old the lists of its management API can be; default: 15' },
+  'statistics-age': {
+    value: 'SECONDS',
+    about: "the maximum time by which the source broker's management statistics lag behind; default: 15",
+  },
 };
 
 export const endFlags: Flags = {
   once: {
-    about: 'ends when no message waits, even if clients are still connected; a steady publisher keeps it running',
+    about:
+      'exits when all queues are empty, even if clients are still connected; a continuous publisher keeps the command running',
   },
-  'skip-unsupported': { about: 'leaves out what Warren does not have, and accepts definitions that differ here' },
-  'leave-streams': { about: 'accepts that the records of streams stay there' },
+  'skip-unsupported': {
+    about: 'skips definitions that Warren does not support, and accepts definitions that differ between the brokers',
+  },
+  'leave-streams': { about: 'accepts that stream records remain on the source broker' },
   'leave-retained': { about: 'accepts that some retained MQTT messages may not be copied' },
   'ignore-delivery-limits': {
-    about: 'also reads queues whose delivery limit may drop a message if this command fails',
+    about: 'also migrates queues whose delivery limit could drop a message if this command fails',
   },
 };

@@ -48,16 +48,20 @@ export function createLimitCheck(
       for (const queue of reached.queues) {
         const needsConsumers = canExpire || dropsWithoutConsumers(queue);
         if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
-          return `its dead letters would miss the consumers of ${labelOf(queue)}, which are connected there: move the consumers`;
+          return (
+            `its dead letters would not reach the consumers of ${labelOf(queue)}, which are still connected to ` +
+            'the source broker: move those consumers first'
+          );
       }
       const difference = await compareReached(there, reached, routes, owns);
-      if (difference !== null) return `this cluster could drop its dead letters if they reach ${difference}`;
+      if (difference !== null) return `Warren could drop its dead letters if they reach ${difference}`;
       for (const queue of reached.queues) if (hasExpiry(queue)) await target.keepAlive(queue);
       for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
-            `moved messages expire together, and ${labelOf(own)} may drop their dead letters by its limit: lift that on both brokers until they are consumed`,
+            `the moved messages expire at the same time, so ${labelOf(own)} may exceed its length limit and ` +
+              'drop their dead letters. Remove the limit on both brokers until the dead letters are consumed',
           );
       }
       return null;
@@ -67,21 +71,23 @@ export function createLimitCheck(
   return async (queue, source, hasExpirations) => {
     const own = await target.describe(queue);
     const stricter = await compareQueue(there, queue, own, false);
-    if (stricter !== null) throw new Error(`this cluster could drop its messages: ${stricter}`);
+    if (stricter !== null) throw new Error(`Warren could drop its messages: ${stricter}`);
     const canExpire = hasExpirations || hasTimeToLive(queue);
     const route = hasDeadLetters(queue) ? await checkRoute({ start: queue, source, canExpire }) : null;
     if (route !== null) throw new Error(route);
     if (canExpire && hasDeadLetters(queue))
       note(
-        `${labelOf(queue)}: the dead letters of moved messages can arrive in another order than there, also before a backlog that is still moving`,
+        `${labelOf(queue)}: dead letters from moved messages can arrive in a different order than on the source ` +
+          'broker, and ahead of a backlog that is still being moved',
       );
     if (dropsHead(own))
       note(
-        `${labelOf(queue)} drops its oldest messages here if the moved ones exceed its maximum length: consume it here, or lift that limit on both brokers`,
+        `${labelOf(queue)} drops its oldest messages on Warren if the moved messages exceed its maximum length. ` +
+          'Consume the queue on Warren, or remove the limit on both brokers',
       );
     if (deliveryLimitOf(own) < deliveryLimitOf(queue))
       note(
-        `${labelOf(queue)} has a stricter delivery-limit here: a message goes after ${deliveryLimitOf(own)} failed deliveries`,
+        `${labelOf(queue)} has a stricter delivery-limit on Warren: a message is removed after ${deliveryLimitOf(own)} failed deliveries`,
       );
   };
 }
@@ -112,13 +118,16 @@ async function compareReached(
 ) {
   for (const exchange of exchanges) {
     const difference = routes.differenceOf(exchange, owns);
-    if (difference !== null) return `exchange ${labelOf(exchange)}: ${difference}. Make the two equal`;
+    if (difference !== null)
+      return `exchange ${labelOf(exchange)}: ${difference}. Configure the exchange identically on both brokers`;
   }
   for (const queue of queues) {
     if (queue.exclusive) continue;
     const own = owns.queues.get(importedRowOf(queue).name);
     const stricter =
-      own === undefined ? 'this cluster lacks it: declare it here' : await compareQueue(there, queue, own, true);
+      own === undefined
+        ? 'the queue does not exist on Warren: declare it'
+        : await compareQueue(there, queue, own, true);
     if (stricter !== null) return `${labelOf(queue)}: ${stricter}`;
   }
   return null;
@@ -133,7 +142,7 @@ async function compareQueue(
 ): Promise<string | null> {
   const lesser = lesserKindOf(listed, own);
   if (lesser !== null)
-    return `${lesser}. Delete it here when nobody needs it: the command then declares it as it is there`;
+    return `${lesser}. Delete the queue on Warren when it is no longer needed, and this command will declare it to match the source broker`;
   const compare = (row: QueueRow) => stricterSettingOf(row, own, getsDeadLetters);
   const { certainDefinition: certain } = listed;
   let queue = listed;
@@ -148,5 +157,8 @@ async function compareQueue(
   if (stricter === null) return null;
   const policiesOf = ({ policy, operator_policy: operators }: QueueRow) =>
     [policy, operators].flatMap((name) => (name ? [`'${name}'`] : [])).join(' and ') || 'none';
-  return `${stricter}. Policies here: ${policiesOf(own)}; there: ${policiesOf(queue)}. Change the policies or arguments so that its settings are equal`;
+  return (
+    `${stricter}. Policies on Warren: ${policiesOf(own)}; on the source broker: ${policiesOf(queue)}. Change the ` +
+    'policies or arguments so that the queue has the same settings on both brokers'
+  );
 }

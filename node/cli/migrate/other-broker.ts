@@ -23,7 +23,7 @@ export async function openOther(
   readonly address: SourceAddress;
   readonly isWarren: boolean;
 }> {
-  const http = readAddress(at, 'the other broker');
+  const http = readAddress(at, 'the source broker');
   const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600, 'seconds');
   const user = given.text('from-user') ?? 'guest';
   const file = given.text('from-password-file');
@@ -34,27 +34,35 @@ export async function openOther(
       ? readSecretFile('from-password-file', file)
       : user === 'guest'
         ? 'guest'
-        : await askSecret(`Password of ${user} at ${at}`, `user '${user}' needs a password: --from-password-file FILE`);
+        : await askSecret(
+            `Password for ${user} at ${at}`,
+            `user '${user}' needs a password: use --from-password-file FILE`,
+          );
   const api = new Api(http, { user, password, flags: '--from-user and --from-password-file' }, authorities);
   const overview = await api.read<Overview>('/api/overview').catch((error: unknown) => {
     if (!(error instanceof ApiRefusal) || error.status !== 404) throw error;
-    throw new CommandError(`${at} has no management API: name the address of its web page, without /api`);
+    throw new CommandError(`no management API found at ${at}. Specify the address of the management UI, without /api`);
   });
   const [{ clusterId: targetId }, source] = await Promise.all([clusterOf(here), clusterOf(api)]);
   if (source.isRescue === true)
     throw new CommandError(
-      `cannot migrate from ${api.name}, because that node runs with cluster.rescue. Nothing was changed. To recover its data, run 'warren backup FOLDER --http ${at}', then 'warren restore FOLDER --http ${here.name}'`,
+      `cannot migrate from ${api.name}, because that node runs with cluster.rescue. Nothing was changed. To ` +
+        `recover its data, run 'warren backup DIR --http ${at}', then 'warren restore DIR --http ${here.name}'`,
     );
   if (targetId !== undefined && targetId === source.clusterId)
-    throw usageError(`${api.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
+    throw usageError(
+      `${api.name} and ${here.name} are nodes of the same cluster. Use --http to specify the destination cluster`,
+    );
   const place = listenerOf('amqp', overview, api, given.text('from-amqp'));
   if (place === null)
-    throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
+    throw new CommandError(
+      `${api.name} does not report an AMQP listener. Specify its address with --from-amqp HOST:PORT`,
+    );
   const nodes = (given.text('from-nodes')?.split(',') ?? []).map((one) => api.at(readAddress(one, '--from-nodes')));
   const mqttCount = given.text('from-mqtt')?.split(',').length;
   if (mqttCount !== undefined && mqttCount !== Math.max(1, nodes.length))
     throw usageError(
-      '--from-mqtt needs one address for each node of --from-nodes, because each node has its own retained messages',
+      '--from-mqtt needs one address for each node in --from-nodes, because each node has its own retained messages',
     );
   return {
     api,

@@ -32,7 +32,8 @@ export async function withoutEndangering(
     const found = findEndangered(policy, isOperators, exposed);
     if (found !== undefined) {
       note(
-        `policy '${name}' is not imported: it could drop moved messages at ${labelOf(found)}. None of its settings apply here until you set it: check it now`,
+        `policy '${name}' was not imported, because it could drop moved messages at ${labelOf(found)}. None of ` +
+          'its settings apply on Warren until you set the policy yourself, so review it now',
       );
       return false;
     }
@@ -40,7 +41,7 @@ export async function withoutEndangering(
     const queue = exposed.queues.find((one) => !one.policy && matchPolicies(one, [policy]).length > 0);
     if (queue !== undefined && 'dead-letter-exchange' in definition)
       note(
-        `policy '${name}' is new to the moved messages in ${labelOf(queue)}: check here where it sends their dead letters`,
+        `the new policy '${name}' now applies to the moved messages in ${labelOf(queue)}. Check where it sends their dead letters on Warren`,
       );
     return true;
   };

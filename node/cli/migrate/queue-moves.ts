@@ -40,8 +40,12 @@ const urgentExpiryMilliseconds = 3_600_000;
 const blockedMax = 32;
 /** What the first moved message with a mark means for the operator. */
 const markNotes: ReadonlyMap<Mark, string> = new Map([
-  ['reply_to', 'want a reply, which cannot reach a caller there: keep a server there until its callers have moved'],
-  ['expiration', 'have an expiration, and expire there or here unless a consumer takes them in time'],
+  [
+    'reply_to',
+    'expect a reply, which cannot reach an RPC client on the source broker. Keep an RPC server on the source ' +
+      'broker until its clients have moved',
+  ],
+  ['expiration', 'have an expiration time, and will expire on either broker unless they are consumed in time'],
 ]);
 
 export interface MoveOptions {
@@ -178,9 +182,10 @@ export class QueueMoves {
     const isLimited = Number.isFinite(limit);
     const failedTries = isLimited ? await target.readTries(queue) : 0;
     if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
-      const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'try', 'tries')} failed, and `;
+      const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'attempt')} failed, and `;
       throw new QueueLeft(
-        `${failed}a delivery limit of ${limit} may drop messages if a further try fails. Mend the cause or raise the limit there; --ignore-delivery-limits accepts the risk`,
+        `${failed}the delivery limit of ${limit} may drop messages if another attempt fails. Fix the cause or ` +
+          'raise the limit on the source broker, or add --ignore-delivery-limits to accept the risk',
       );
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.
@@ -248,7 +253,7 @@ export class QueueMoves {
     const { message, code } = error as NodeJS.ErrnoException;
     const { user } = this.#options.address;
     if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode) && !message.includes('connection limit'))
-      return `${message}. Over there: rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`;
-    return `${message || code}${code === undefined ? '' : '. --from-amqp names another address for AMQP'}`;
+      return `${message}. On the source broker, run: rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`;
+    return `${message || code}${code === undefined ? '' : '. Use --from-amqp to specify another AMQP address'}`;
   }
 }

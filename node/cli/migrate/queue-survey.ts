@@ -55,10 +55,13 @@ export async function surveyQueues(
     else if (messages === 0) continue;
     else if (type === 'stream') {
       const records =
-        messages === undefined ? 'the management API does not count its records' : countOf(messages, 'record');
+        messages === undefined ? 'the management API reports no record count' : countOf(messages, 'record');
       survey.streams.push(`stream ${labelOf(row)}: ${records}`);
     } else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
-    else survey.pending.push(`${labelOf(row)}: only its own client can read the messages of an exclusive queue`);
+    else
+      survey.pending.push(
+        `${labelOf(row)}: the queue is exclusive, so only the client that declared it can read its messages`,
+      );
   }
   survey.hasUrgent = queues.some(moves.isUrgent);
   for (const queue of queues) if (!queue.auto_delete) survey.lasting.push(queue);
@@ -109,7 +112,7 @@ export async function surveyExchanges(
   };
   const exchanges = await readDelaying(there);
   const lineOf = (exchange: ExchangeRow, reason: string) =>
-    `exchange ${labelOf(exchange)}: may hold delayed messages: ${reason}`;
+    `exchange ${labelOf(exchange)}: may have delayed messages: ${reason}`;
   if (totals.messages_delayed !== undefined)
     return exchanges.map((one) => lineOf(one, `the cluster has ${totals.messages_delayed}`));
   if (exchanges.length === 0) return [];
@@ -117,11 +120,11 @@ export async function surveyExchanges(
   const missing = await nodesLeftOut(there, nodes);
   return exchanges.flatMap((one) => {
     const count = rows.reduce((sum, row) => sum + (labelOf(row) === labelOf(one) ? (row.messages_delayed ?? 0) : 0), 0);
-    if (count > 0) return lineOf(one, `it reports ${count}`);
+    if (count > 0) return lineOf(one, `the exchange reports ${count}`);
     if (missing.length === 0) return [];
     return lineOf(
       one,
-      `they are not counted on ${missing.join(', ')}: list the management API of every node in --from-nodes`,
+      `no count is available from ${missing.join(', ')}: list the management API of every node in --from-nodes`,
     );
   });
 }
@@ -134,14 +137,15 @@ export async function nodesLeftOut(there: Api, nodes: readonly Api[]): Promise<s
   return all.map(({ name }) => name).filter((name) => !reached.includes(name));
 }
 
-const uncounted = 'the management API has no count for it: check that the queue is running';
+const uncounted = 'the management API reports no message count: check that the queue is running';
 
 /** A queue with `expires` would delete itself without that. */
 const isAlwaysCounted = (queue: QueueRow): boolean => (queue.messages ?? 0) > 0 || hasExpiry(queue);
 
 async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly QueueRow[], staleSince: number) {
   const { counts, problems } = await moves.count(queues);
-  for (const [queue, problem] of problems) survey.pending.push(`${labelOf(queue)}: not counted: ${problem}`);
+  for (const [queue, problem] of problems)
+    survey.pending.push(`${labelOf(queue)}: cannot count the messages: ${problem}`);
   for (const [queue, count] of counts) {
     const label = labelOf(queue);
     const { messages, messages_ready: listedReady = 0 } = queue;

@@ -47,7 +47,7 @@ export class RetainedCopies {
     this.#options = options;
     const file = options.given.text('retained-topics');
     if (file !== undefined && readList(file) === null)
-      throw usageError(`--retained-topics ${file}: is not the complete output of ${listCommand}`);
+      throw usageError(`--retained-topics ${file}: the file is not the complete output of ${listCommand}`);
   }
 
   /** Returns a line for each reason why messages may be missing. The list of topics is read again, so the user can update it. */
@@ -85,7 +85,9 @@ export class RetainedCopies {
       } catch (error) {
         this.#options.signal.throwIfAborted();
         left.push(
-          `the retained MQTT messages of vhost '${vhost}' could not be read: ${(error as Error).message}. Check that user '${address.user}' has all permissions there; --from-mqtt names another address`,
+          `the retained MQTT messages of vhost '${vhost}' could not be read: ${(error as Error).message}. Check ` +
+            `that user '${address.user}' has full permissions on the source broker, or specify another address ` +
+            'with --from-mqtt',
         );
       }
     }
@@ -105,7 +107,10 @@ export class RetainedCopies {
     if (file === undefined || !this.#hasMqtt || given.has('leave-retained')) return null;
     const writtenAt = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
     if (writtenAt > since && readList(file) !== null) return null;
-    return `waiting for a new ${file}, because MQTT clients may have retained messages for further topics since it was written. Run this on a RabbitMQ node: ${listCommand} > ${file}`;
+    return (
+      `waiting for an updated ${file}, because MQTT clients may have published retained messages to more topics ` +
+      `since the file was written. Run this on a RabbitMQ node: ${listCommand} > ${file}`
+    );
   }
 
   /** The first node that has a message for a topic provides it. Returns the number of copies, and adds problems to `left`. */

@@ -25,7 +25,7 @@ export async function withScratchNode<Result>(task: (api: Api) => Promise<Result
   try {
     const { value: line } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
     if (line === undefined)
-      throw new CommandError(`cannot start a temporary node: ${await log}. Name a cluster with --http`);
+      throw new CommandError(`cannot start a temporary node: ${await log}. Specify a cluster with --http`);
     api = new Api(
       readAddress(JSON.parse(line).nodes[0].addresses.http),
       { user: 'guest', password: 'guest' },

@@ -78,7 +78,7 @@ export class MigrateTarget {
     const { state, machine_version: version } = Object(value) as Upgrade;
     if (status === notFound || ((state === 'replacing' || state === 'held') && version <= secondReleaseVersion))
       throw new CommandError(
-        `the cluster of ${this.#here.name} still works as release 0.2 or earlier, which can lose moved messages: finish its upgrade first`,
+        `the cluster at ${this.#here.name} still operates as release 0.2 or earlier, which can lose moved messages. Finish its upgrade first`,
       );
   }
 
@@ -90,17 +90,18 @@ export class MigrateTarget {
     const query = { batch: first === 0 ? series : `${series}+${first}`, series, first, whole: 'true' };
     const milliseconds = storeMilliseconds + body.length / storeBytesPerMillisecond;
     const onRetry: OnRetry = (answer) => {
-      if (answer?.status === tooMany) onFull?.(`this cluster has no room: ${this.#here.refusalOf(answer)}`);
+      if (answer?.status === tooMany) onFull?.(`Warren cannot accept more messages: ${this.#here.refusalOf(answer)}`);
       else if (body.length > 0)
         this.#note(
-          `${labelOf(queue)}: a batch is sent again. It can arrive twice if the command ends, or the queue's deduplication window passes, before it is confirmed`,
+          `${labelOf(queue)}: resending a batch. Its messages can be duplicated if this command exits or the ` +
+            "queue's deduplication window expires before the batch is confirmed",
         );
     };
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
     if ((await send()).status === notFound) {
       // The queue was declared there after the last import, or was deleted here.
       await this.#importMissing();
-      if ((await send()).status === notFound) throw new QueueLeft('this cluster lacks the queue: declare it here');
+      if ((await send()).status === notFound) throw new QueueLeft('the queue does not exist on Warren: declare it');
     }
     if (body.length === 0) return;
     this.#filled.set(labelOf(queue), queue.vhost);
@@ -141,7 +142,7 @@ export class MigrateTarget {
   async describe(source: QueueRow): Promise<QueueRow> {
     const queue = importedRowOf(source);
     const { status, value } = await this.#ask(queue, pathOf('queues', queue.vhost, queue.name), {});
-    if (status === notFound) throw new Error('the queue was deleted here a moment ago');
+    if (status === notFound) throw new Error('the queue has just been deleted on Warren');
     return value as QueueRow;
   }
 
@@ -156,7 +157,7 @@ export class MigrateTarget {
     this.#note(
       isMqttSession(queue)
         ? 'offline MQTT sessions do not expire while this command runs. Their full expiry interval begins when it ends'
-        : `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
+        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. Connect its consumer before this command exits`,
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
     const repeat = async () => {
@@ -164,7 +165,7 @@ export class MigrateTarget {
       while ((await this.#use(queue)) !== null);
     };
     repeat()
-      .catch((error: Error) => this.#note(`${label} is not kept from expiring: ${error.message}`))
+      .catch((error: Error) => this.#note(`cannot keep ${label} from expiring: ${error.message}`))
       .finally(() => this.#keptAlive.delete(label));
   }
 
@@ -180,9 +181,10 @@ export class MigrateTarget {
     const answer = await this.#here.answer(path, { method: 'PUT', body }).catch(() => null);
     const label = labelOf(queue);
     if (answer?.status === created && this.#filled.has(label)) this.deleted.add(label);
-    if (own.auto_delete) this.#note(`${label} is not kept from expiring: only a consumer keeps an auto-delete queue`);
+    if (own.auto_delete)
+      this.#note(`cannot keep ${label} from expiring: only a consumer keeps an auto-delete queue alive`);
     else if (answer !== null && answer.status >= 300)
-      this.#note(`${label} is not kept from expiring: ${this.#here.refusalOf(answer)}`);
+      this.#note(`cannot keep ${label} from expiring: ${this.#here.refusalOf(answer)}`);
     return expiry;
   }
 
@@ -205,7 +207,8 @@ export class MigrateTarget {
       await this.storeRetained(vhost, { topic, payload }).catch((error: unknown) => {
         if (!(error instanceof QueueLeft)) throw error;
         this.#note(
-          `the MQTT copies in vhost '${vhost}' could not be recorded, so another run would restore those that clients delete here: ${error.message}`,
+          `cannot record which MQTT data was copied in vhost '${vhost}', so another run would restore data that ` +
+            `clients have deleted on Warren: ${error.message}`,
         );
       });
     });
@@ -258,13 +261,13 @@ export class MigrateTarget {
         if (isTransient(error)) return null;
         throw error;
       });
-      if (answer === null) this.#note(`no answer from ${this.#here.name}; retrying`);
+      if (answer === null) this.#note(`no response from ${this.#here.name}; retrying`);
       else if (answer.status < 300 || answer.status === notFound) return answer;
       else if (laterStatus.includes(answer.status))
-        this.#note(`${labelOf(queue)} waits: ${this.#here.refusalOf(answer)}`);
+        this.#note(`${labelOf(queue)} is waiting: ${this.#here.refusalOf(answer)}`);
       else {
         const Refusal = answer.status === tooLarge ? TooLarge : QueueLeft;
-        throw new Refusal(`this cluster refuses its next message: ${this.#here.refusalOf(answer)}`);
+        throw new Refusal(`Warren rejected the next message: ${this.#here.refusalOf(answer)}`);
       }
       onRetry?.(answer);
       await sleep(wait, undefined, { signal: this.#signal });

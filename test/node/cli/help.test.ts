@@ -5,7 +5,7 @@ import { commands } from '../../../node/cli/commands.ts';
 import { commandHelp, generalHelp } from '../../../node/cli/help.ts';
 
 test('the general help names every command on one screen', () => {
-  expect(generalHelp()).toMatch(/^look +status /m);
+  expect(generalHelp()).toMatch(/^inspect +status /m);
   for (const name of Object.keys(commands)) expect(generalHelp()).toMatch(new RegExp(`^.{10}(\\w+, )*${name}\\b`, 'm'));
   expect(generalHelp().split('\n').length).toBeLessThan(40);
 });

@@ -31,7 +31,7 @@ it.each([
   [['permissions', 'set', 'anna', '', '', '.*']],
 ])('takes empty text that is no name: %j', async (line) => {
   const { errors } = await runLine(line, nowhere);
-  expect(errors).toContain('no answer from 127.0.0.1:1');
+  expect(errors).toContain('no response from 127.0.0.1:1');
 });
 
 it.each([
@@ -41,14 +41,14 @@ it.each([
   'streams declare events --max-age 7d --max-bytes 1GB',
   'limits set max-bytes-per-second 10MB --user anna',
 ])('takes what people type: %s', async (line) => {
-  expect((await runLine(line, nowhere)).errors).toContain('no answer from 127.0.0.1:1');
+  expect((await runLine(line, nowhere)).errors).toContain('no response from 127.0.0.1:1');
 });
 
 it.each([
   ['upgrade hold --hours 90m', 'must be a whole number from 1 to 8760, in hours'],
   ['upgrade hold --hours 1H30M', 'may mean months or minutes'],
-  ['streams declare events --max-bytes 1,5GB', 'and not a size such as'],
-  ['limits set max-channels 1k --user anna', 'must be a whole number'],
+  ['streams declare events --max-bytes 1,5GB', 'expected a size such as'],
+  ['limits set max-channels 1k --user anna', 'expected a whole number'],
 ])('names the problem of %s', async (line, problem) => {
   expect((await runLine(line, nowhere)).errors).toContain(problem);
 });
@@ -59,7 +59,7 @@ it('says so if the port is that of AMQP', async () => {
   const http = `127.0.0.1:${(door.address() as AddressInfo).port}`;
   const { code, errors } = await runLine('queues', { WARREN_CLI_HTTP: http });
   door.close();
-  expect([code, errors]).toEqual([2, expect.stringContaining(`${http} is the AMQP port`)]);
+  expect([code, errors]).toEqual([2, expect.stringContaining(`${http} is an AMQP port`)]);
 });
 
 it('gives a letter to one flag of a command at most', () => {

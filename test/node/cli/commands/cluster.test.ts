@@ -38,11 +38,11 @@ describe('warren cluster', () => {
   it.each<[string, string]>([
     ['grow', 'unknown action "grow"'],
     ['leave', 'NODE is missing'],
-    ['leave a b', 'unexpected "b"'],
+    ['leave a b', 'unexpected argument "b"'],
     ['leave a/b', 'must be the name or number of a node'],
     ['replication five', '"five": COUNT must be 1, 3, 5 or 7'],
-    ['replication --force', '--force needs a COUNT'],
-    ['status --force', '--force has no meaning here'],
+    ['replication --force', '--force requires COUNT'],
+    ['status --force', '--force is not valid for this action'],
     ['status --http h', 'must be HOST:PORT or a URL'],
     ['--node', 'unknown flag --node'],
   ])('refuses "%s", and asks no node', async (line, error) => {
@@ -67,13 +67,13 @@ describe('warren cluster', () => {
     expect(statusText(view).split('\n')).toEqual([
       'cluster warren (c1)',
       '',
-      'node  name  state    up   leads  holds  peers            amqp            http',
-      '1     n1    member   yes  1      2      127.0.0.1:25672  127.0.0.1:5672  127.0.0.1:15672',
-      '2     n2    member   NO   0      2      127.0.0.1:25673  127.0.0.1:5673  127.0.0.1:15673',
-      '3     n3    leaving  yes  0      2      127.0.0.1:25674  127.0.0.1:5674  127.0.0.1:15674',
+      'node  name  state    up   leaders  replicas  peers            amqp            http',
+      '1     n1    member   yes  1        2         127.0.0.1:25672  127.0.0.1:5672  127.0.0.1:15672',
+      '2     n2    member   NO   0        2         127.0.0.1:25673  127.0.0.1:5673  127.0.0.1:15673',
+      '3     n3    leaving  yes  0        2         127.0.0.1:25674  127.0.0.1:5674  127.0.0.1:15674',
       '',
       '2 shards, on 3 nodes each',
-      'shard-2 moves from n1, n2, n3 to n1, n2, node 4',
+      'shard-2 is moving from n1, n2, n3 to n1, n2, node 4',
       'shard-2 has no leader',
       'n3 is leaving',
     ]);
@@ -86,7 +86,7 @@ describe('warren cluster', () => {
     );
     const away = { ...view, nodes: view.nodes.map((node) => ({ ...node, peer: `10.0.0.${node.node}:25672` })) };
     const text = joinText(away, 'fresh', 'n2');
-    expect(text).toContain('fresh joins, and n2 leaves with it');
+    expect(text).toContain('To replace n2 with the new node fresh');
     expect(text).toContain(
       '--cluster.join 10.0.0.1:25672,10.0.0.3:25672 --cluster.replaces n2 --peer.host ITS-ADDRESS\n',
     );
@@ -110,7 +110,7 @@ describe('warren cluster', () => {
     const { code, errors } = await run('', ['127.0.0.1:1']);
     expect(code).toBe(3);
     expect(errors).toMatch(
-      /^warren: no answer from 127.0.0.1:1: .*"warren start" starts a cluster here; --http HOST:PORT/,
+      /^warren: no response from 127.0.0.1:1: .*Run "warren start" to start a local cluster, or use --http HOST:PORT/,
     );
   });
 
@@ -123,14 +123,14 @@ describe('warren cluster', () => {
   it('shows the first of several clusters, and changes none until the user names one', async () => {
     const [one, two] = [await answering('c1'), await answering('c2')];
     const shown = await run('status', [one], [two], [one]);
-    expect(shown.errors).toContain(`This is ${one}; for another add --http ${two}`);
+    expect(shown.errors).toContain(`Showing ${one}; to select another cluster, add --http ${two}`);
     expect([shown.code, shown.out]).toEqual([0, expect.stringContaining('cluster warren (c1)')]);
     const refused = await run('leave n3', [one], [two]);
     expect([refused.code, refused.errors]).toEqual([2, expect.stringContaining(`add --http ${one} or --http ${two}`)]);
   });
 
   it.each<[string, string, readonly (readonly [number, number])[], number, string]>([
-    ['at once without --wait', '5', [[5, 4]], 0, '4 of 12 shards still to change to 5 replicas'],
+    ['at once without --wait', '5', [[5, 4]], 0, '4 of 12 shards not yet changed to 5 replicas'],
     [
       'when all shards have followed',
       '5 --wait 1m',
@@ -150,7 +150,7 @@ describe('warren cluster', () => {
         [3, 0],
       ],
       1,
-      'changed the replication from 5 to 3',
+      'changed the replication factor from 5 to 3',
     ],
     [
       'that outlasts a restart of the node',
@@ -194,11 +194,13 @@ describe('warren cluster', () => {
       runLine(`cluster ${line}`, environment, '', () => [other]);
     for (const url of [http, `http://${http}`, `http://${http}/`])
       expect((await ask(`status --http ${url}`)).code, url).toBe(0);
-    expect((await ask('leave n2', variables)).out).toContain('n2 leaves');
+    expect((await ask('leave n2', variables)).out).toContain('n2 is leaving the cluster');
     expect(JSON.parse((await ask(`leave n2 --json --http ${http}`)).out)).toEqual({ node: 2 });
     expect((await ask('leave 3 --force', variables)).code).toBe(0);
-    expect(await ask('leave 1', variables)).toMatchObject({ code: 1, errors: 'warren: n1 cannot leave: no\n' });
-    expect((await ask('leave n9', variables)).errors).toBe('warren: the cluster has no node "n9": n1, n2, n3\n');
+    expect(await ask('leave 1', variables)).toMatchObject({ code: 1, errors: 'warren: cannot remove node n1: no\n' });
+    expect((await ask('leave n9', variables)).errors).toBe(
+      'warren: the cluster has no node "n9". Its nodes are n1, n2, n3\n',
+    );
     expect((await ask('replace 2', variables)).out).toContain('--cluster.replaces n2');
     expect(await ask('status --http 127.0.0.1:1', variables)).toMatchObject({ code: 3 });
     const once = 'GET /cluster';
@@ -222,9 +224,9 @@ describe('warren rebuild', () => {
   it('asks the node that the user names, and no other', async () => {
     for (const [line, error] of [
       ['', 'GROUP is missing'],
-      ['shard-3', '--http HOST:PORT must name the node'],
-      ['shards --http h:1', 'must be a group'],
-      ['3 4 --http h:1', 'unexpected "4"'],
+      ['shard-3', '--http HOST:PORT is required'],
+      ['shards --http h:1', 'GROUP must be meta, a shard'],
+      ['3 4 --http h:1', 'unexpected argument "4"'],
     ]) {
       const { code, errors } = await runLine(`rebuild ${line}`.trim(), {}, '', () => [['127.0.0.1:1']]);
       expect([code, errors], line).toEqual([2, expect.stringContaining(error!)]);

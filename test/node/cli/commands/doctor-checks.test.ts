@@ -70,7 +70,7 @@ describe('the doctor', () => {
     [
       'a node that is down',
       factsWith({}, [3]),
-      [/^warning nodes: .*n3/, /^warning majorities: .*would stop 2 of them/],
+      [/^warning nodes: .*n3/, /^warning majorities: .*would make 2 of them unavailable/],
     ],
     ['a lost majority', factsWith({}, [2, 3]), [/^problem nodes: .*n2, n3/, /^problem majorities: .*shard-1, shard-2/]],
     [
@@ -109,11 +109,11 @@ describe('the doctor', () => {
       factsWith(firstNode({ mem_used: 7.9 * GiB })),
       [/^problem memory: 7\.9 GiB of 8\.0 GiB on n1/],
     ],
-    ['too few files', factsWith(firstNode({ fd_total: 1024 })), [/^warning open files: n1 may open 1,024/]],
+    ['too few files', factsWith(firstNode({ fd_total: 1024 })), [/^warning open files: n1 can open 1,024/]],
     [
       'a closed port',
       factsWith({ ports: [{ node: 'n1', what: 'amqp', address: 'h:1', problem: 'ECONNREFUSED' }] }),
-      [/^warning ports: .*amqp of n1 \(h:1\): ECONNREFUSED/],
+      [/^warning ports: .*amqp on n1 \(h:1\): ECONNREFUSED/],
     ],
     ['a node that is too old to check the others', factsWith({ checkup: null }), [/^warning checkup/]],
   ])('finds %s', (_name, facts, expected) => {
@@ -126,7 +126,7 @@ describe('the doctor', () => {
       diagnose(factsWith({ nodes: [row] })).find(({ check }) => check === 'ports')!.text;
     const row = { name: 'n1', running: true, being_drained: false } as ClusterNode;
     expect(textWith({ ...row, uptime: 1 })).toMatch(/^all /);
-    expect(textWith(row)).toBe('1 port can be reached from here; the other ports of n1 are not known yet');
+    expect(textWith(row)).toBe('1 port reachable from this machine; the other ports of n1 are not known yet');
   });
 
   it('repeats findings, but for those that its own checks tell of', () => {

@@ -27,7 +27,7 @@ function fileWith(text: string): string {
 }
 
 it('a push is added, listed, paused, resumed and deleted', async () => {
-  expect((await warren(`pushes add p --queue q --url ${plain.url} --concurrency 10`)).out).toBe("push 'p' is added\n");
+  expect((await warren(`pushes add p --queue q --url ${plain.url} --concurrency 10`)).out).toBe("push 'p' added\n");
   expect((await warren('pushes')).out).toMatch(/^p +q +https:\S+ +unknown +0 .*\np: node n1 should run it/m);
   await warren('pushes pause p');
   expect((await warren('pushes show p')).out).toContain('paused: true');
@@ -60,7 +60,7 @@ it('a change keeps the user, the secrets and the other fields', async () => {
 it.each([
   ['add p --queue q', '--url is missing'],
   ['change p --concurrency many', 'warren: concurrency must be a whole number'],
-  ['change p --unset rat', 'the push has only'],
+  ['change p --unset rat', 'the push has no such field'],
   ['change p --header token', '--header must be NAME=VALUE'],
   ['show other', "no push 'other'"],
 ])('pushes %s fails, and says why', async (line, text) => {
@@ -73,7 +73,7 @@ it('an export warns when it lacks secrets', async () => {
   await put(plain);
   expect((await warren('definitions export')).errors).toBe('');
   await put(secret);
-  expect((await warren('definitions export')).errors).toContain('add --secrets');
+  expect((await warren('definitions export')).errors).toContain('Add --secrets');
   expect(await warren('definitions export --secrets')).toMatchObject({
     out: expect.stringContaining('SECRET'),
     errors: '',
@@ -82,5 +82,5 @@ it('an export warns when it lacks secrets', async () => {
 
 it('an export warns of pushes that no import will take', async () => {
   await plant(plain);
-  expect((await warren('definitions export --secrets')).errors).toContain('leave out inactive pushes (1)');
+  expect((await warren('definitions export --secrets')).errors).toContain('skip inactive pushes (1)');
 });

@@ -124,11 +124,11 @@ test('says what to do with an advanced.config and with a conf.d folder', async (
   const advanced = await check({ 'advanced.config': '[{rabbit, [{heartbeat, 30}]}].' });
   expect([advanced.code, advanced.out]).toEqual([1, expect.stringContaining('Write the settings that you need into')]);
   const { code, errors } = await check({}, folder);
-  expect([code, errors]).toEqual([2, expect.stringContaining('is a folder')]);
+  expect([code, errors]).toEqual([2, expect.stringContaining('is a directory')]);
 });
 
 test.each([
-  ['{"queues": [', /is not JSON/],
+  ['{"queues": [', /is not valid JSON/],
   ['{"queues": [null, 7, {"name": []}], "policies": "none"}', /queues\[0\]: must be an object/],
   ['{"error": "not_authorized"}', /there are no definitions/],
   ['[]', /object/],

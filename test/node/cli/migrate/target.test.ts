@@ -7,10 +7,10 @@ import { CommandError } from '../../../../node/cli/errors.ts';
 import { MigrateTarget } from '../../../../node/cli/migrate/target.ts';
 
 it.each([
-  [['no answer'], 'batch', ['sent again']],
-  [[503], 'batch', ['sent again']],
+  [['no answer'], 'batch', ['resending a batch']],
+  [[503], 'batch', ['resending a batch']],
   [[429], 'batch', []],
-  [['no answer', 429], 'batch', ['sent again']],
+  [['no answer', 429], 'batch', ['resending a batch']],
   [['no answer'], '', []],
 ])("after %j for the body '%s', it warns of a second copy: %j", async (failures, body, warnings) => {
   const answers = [...failures, 200];
@@ -25,7 +25,9 @@ it.each([
   const target = new MigrateTarget(here, new AbortController().signal, note, async () => {});
   await target.store({ vhost: '/', name: 'jobs' }, Buffer.from(body), { series: 's', first: 0 });
   expect(answers).toEqual([]);
-  expect(notes.filter((text) => text.includes('twice'))).toEqual(warnings.map((one) => expect.stringContaining(one)));
+  expect(notes.filter((text) => text.includes('duplicated'))).toEqual(
+    warnings.map((one) => expect.stringContaining(one)),
+  );
 });
 
 it('a node that knows no series names the messages of a batch alike, and takes no part for another one', async () => {
@@ -57,5 +59,5 @@ it.each([
     async () => {},
   );
   const error = await target.requireRelease().catch((thrown: Error) => thrown.message);
-  expect(error).toEqual(isRejected ? expect.stringContaining('finish its upgrade') : undefined);
+  expect(error).toEqual(isRejected ? expect.stringContaining('Finish its upgrade') : undefined);
 });

@@ -1,0 +1,124 @@
+// The entries of `warren doctor`, `warren drain`, `warren cluster` and `warren upgrade` in the table of commands.
+
+import type { Command } from './command.ts';
+
+export const maintenanceCommands: Readonly<Record<string, Command>> = {
+  doctor: {
+    group: 'maintain',
+    about: "checks the cluster's disks, clocks, ports, versions and quorums, and suggests fixes",
+    asksNode: true,
+    actions: {
+      '': { words: '', about: 'runs health checks on the cluster and suggests a fix for each warning or problem' },
+    },
+    examples: [['doctor', '']],
+    notes: [
+      'Exits with status 1 if there is a problem, and with 0 if there are only warnings. The user needs the ' +
+        'monitoring tag. Disk speed is measured with a few small writes.',
+    ],
+    load: async () => (await import('./commands/doctor.ts')).doctor,
+  },
+  drain: {
+    group: 'maintain',
+    about: 'prepares a node for maintenance and reports when it is safe to stop',
+    asksNode: true,
+    actions: {
+      '': {
+        words: 'NODE',
+        about:
+          "transfers the node's leaderships to other nodes and waits until the node is safe to stop. Its clients stay connected until it stops",
+        flags: {
+          end: {
+            about:
+              'cancels the drain, so that the node can become a leader again; restarting the node has the same effect',
+          },
+          wait: { value: 'SECONDS', about: 'the maximum time to wait; default: 60' },
+        },
+      },
+    },
+    examples: [
+      ['drain n2 && ssh n2 systemctl restart warren', 'restarts a node as soon as it is safe to do so'],
+      ['drain n2 --end', ''],
+    ],
+    notes: [
+      'If the node is not safe to stop yet, the command prints the reason and exits with status 1. For example, ' +
+        'another node may be down or still catching up.',
+    ],
+    load: async () => (await import('./commands/drain.ts')).drain,
+  },
+  cluster: {
+    group: 'maintain',
+    about: 'shows, adds, removes and replaces nodes, and sets the replication factor',
+    asksNode: true,
+    actions: {
+      status: {
+        words: '',
+        about: 'shows the nodes with their replica and leader counts, and any shards that are being moved',
+      },
+      join: { words: '[NAME]', about: 'prints the command that starts a new node and joins it to the cluster' },
+      leave: {
+        words: 'NODE',
+        about: 'removes a node permanently. Its replicas move to other nodes, and then its process exits',
+        flags: { force: { about: 'proceeds even if only one copy of each message would remain' } },
+      },
+      replace: {
+        words: 'NODE [NAME]',
+        about: 'prints the command that starts a replacement for a running or failed node',
+      },
+      replication: {
+        words: '[COUNT]',
+        about:
+          'sets the number of replicas of each queue and stream: 1, 3, 5 or 7. Without COUNT, shows the current value and the progress of a change',
+        flags: {
+          wait: {
+            value: 'SECONDS',
+            about:
+              'waits up to this time for all shards to reach the new replica count, and exits with status 1 on timeout',
+          },
+          force: { about: 'proceeds even if only one copy of each message would remain' },
+        },
+      },
+    },
+    examples: [
+      ['cluster leave n2', ''],
+      ['cluster replication 5 --wait 1h', 'a five-node cluster can then survive the loss of two nodes'],
+    ],
+    notes: [
+      "NODE is the name or number of a node. NAME is the new node's name, which must never have been used in this cluster.",
+    ],
+    load: async () => (await import('./commands/cluster.ts')).cluster,
+  },
+  upgrade: {
+    group: 'maintain',
+    about: 'shows the status of an upgrade, holds it to allow a rollback, or finishes it',
+    asksNode: true,
+    actions: {
+      status: {
+        words: '',
+        about: 'shows the release of each node, whether a rollback is possible, and whether the upgrade is on hold',
+      },
+      hold: {
+        words: '',
+        about: 'keeps new features disabled after the last node is upgraded, so that you can still roll back',
+        flags: {
+          hours: {
+            value: 'COUNT',
+            about: 'the hold expires after all nodes have run the new release for this many hours; default: 24',
+          },
+        },
+      },
+      finish: {
+        words: '',
+        about:
+          'releases the hold. Once all nodes are upgraded, new features are enabled and you can no longer roll back',
+      },
+    },
+    examples: [
+      ['upgrade hold --hours 48', 'run this before you upgrade the first node'],
+      ['upgrade finish', 'run this when you no longer need a rollback'],
+    ],
+    notes: [
+      'The hold timer restarts whenever a node starts or you set a new hold. This command also works with nodes that run release 0.2.',
+    ],
+    load: async () => (await import('./commands/upgrade.ts')).upgrade,
+  },
+};
