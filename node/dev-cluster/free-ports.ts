@@ -42,7 +42,7 @@ export async function reserveFreePorts(
   }
   return {
     ok: false,
-    error: `--port 0: every choice from ${first} to ${last} has a port that is in use; stop other clusters, or choose one with --port PORT`,
+    error: `--port 0: no free set of ports found from ${first} to ${last}; stop other clusters, or choose a port with --port PORT`,
   };
 }
 

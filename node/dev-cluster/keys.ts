@@ -97,7 +97,7 @@ export class LaunchKeys {
   async #kill(): Promise<void> {
     const leader = await findLeader(this.#target.running());
     if (this.#ended) return;
-    if (leader === null) return this.#target.print('k: no node leads now');
+    if (leader === null) return this.#target.print('k: no node is a leader right now');
     this.#target.print(`k: kill -9 ${describe(leader)}`);
     this.#target.kill(leader.node);
   }
@@ -108,11 +108,14 @@ export class LaunchKeys {
     const reachable = this.#target.running().filter(({ isolated }) => !isolated);
     const leader = await findLeader(reachable);
     if (this.#ended) return;
-    if (leader === null) return this.#target.print('p: no node leads now');
+    if (leader === null) return this.#target.print('p: no node is a leader right now');
     const left = reachable.length - 1;
-    const quorum = 2 * left > nodesCount ? '' : ` ${left} of ${nodesCount} are no majority: publishes get no confirms.`;
+    const quorum =
+      2 * left > nodesCount
+        ? ''
+        : ` There is no quorum with ${left} of ${nodesCount} nodes, so publishes are not confirmed.`;
     this.#target.print(
-      `p: ${describe(leader)}, is cut off from the other nodes, but not from its clients.${quorum} r heals`,
+      `p: ${describe(leader)}, is cut off from the other nodes, but not from its clients.${quorum} Press r to reconnect it`,
     );
     this.#target.isolate(leader.node, true);
   }
@@ -120,7 +123,7 @@ export class LaunchKeys {
   #heal(): void {
     const isolated = this.#target.running().filter((node) => node.isolated);
     const names = isolated.map(({ config }) => config.name).join(', ');
-    this.#target.print(names === '' ? 'r: no node is cut off' : `r: ${names} can reach the others again`);
+    this.#target.print(names === '' ? 'r: no node is cut off' : `r: ${names} can reach the other nodes again`);
     for (const node of isolated) this.#target.isolate(node, false);
   }
 }
@@ -131,7 +134,8 @@ interface Leader {
   readonly of: number;
 }
 
-const describe = ({ node, leads, of }: Leader): string => `${node.config.name}, which leads ${leads} of ${of}`;
+const describe = ({ node, leads, of }: Leader): string =>
+  `${node.config.name}, which leads ${leads} of ${of} Raft groups`;
 
 /**
  * Finds the node that leads most groups, by what each node reports. A node that was cut off may still report old leaderships, but with lower terms.

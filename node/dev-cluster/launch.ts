@@ -240,13 +240,13 @@ class Launcher {
   /** Returns null if the node is ready. */
   async #askWhyNotReady({ config }: Member): Promise<readonly string[] | null> {
     const answer = await askNode(config.settings, '/health');
-    if (answer === null) return ['does not answer'];
+    if (answer === null) return ['not responding'];
     if (answer.statusCode !== 200) return reasonsIn(answer.value);
     // A healthy node learns the addresses a moment later. A program connects at once, and `--port 0` may have moved the nodes since their last run.
     const needsAddresses = this.#options.port === 0 || this.#surroundings.onReady !== undefined;
     if (this.#ready || !needsAddresses) return null;
     const missing = await findUnannounced(config, this.#configs());
-    return missing.length === 0 ? null : [`lacks the addresses of ${missing.join(', ')}`];
+    return missing.length === 0 ? null : [`waiting for the addresses of ${missing.join(', ')}`];
   }
 
   #configs(): NodeConfig[] {
@@ -275,7 +275,7 @@ class Launcher {
     if (member.timer !== null) clearTimeout(member.timer);
     member.child = null;
     member.healthy = false;
-    member.reasons = ['is not running'];
+    member.reasons = ['not running'];
     if (this.#stopping) {
       if (code !== ExitCode.clean) {
         this.#exitCode = 1;
@@ -285,7 +285,7 @@ class Launcher {
       return;
     }
     if (code === ExitCode.left) {
-      this.#print(`${member.name} has left the cluster for good and is not restarted (pid ${child.pid})`);
+      this.#print(`${member.name} has permanently left the cluster and will not be restarted (pid ${child.pid})`);
       this.#members = this.#members.filter((other) => other !== member);
       if (this.#members.length === 0) this.#finish();
       else this.#readyIfAllHealthy();
@@ -293,8 +293,8 @@ class Launcher {
     }
     if (code === ExitCode.refused && !member.everHealthy) {
       // The user has to fix this; a restart would not help.
-      const why = member.lastError === '' ? `${member.name} ended with exit code 1` : `${member.name} cannot start`;
-      this.#surroundings.printError(`warren: ${why}; all nodes are stopped`);
+      const why = member.lastError === '' ? `${member.name} exited with code 1` : `${member.name} cannot start`;
+      this.#surroundings.printError(`warren: ${why}; stopping all nodes`);
       this.#exitCode = 1;
       this.stop();
       return;
@@ -320,10 +320,12 @@ class Launcher {
       `ready  amqp://${settings['default.user']}:${password}@${amqpAddress(first)}  (${seconds(this.#begun)})`,
     );
     this.#print(
-      `  http://${httpAddress(first)}/    the cluster in a browser; "${warrenCommand(this.#surroundings.environment)} status" in a terminal`,
+      `  http://${httpAddress(first)}/    opens the web UI; or run "${warrenCommand(this.#surroundings.environment)} status" in a terminal`,
     );
     if (this.#members.length > 1)
-      this.#print(`  kill -9 $(cat ${shownPath(victim)}/pid)    no confirmed message is lost; the node restarts`);
+      this.#print(
+        `  kill -9 $(cat ${shownPath(victim)}/pid)    kills a node; it restarts, and no confirmed message is lost`,
+      );
     this.#print('  Ctrl-C    stops all nodes');
     const { keys } = this.#surroundings;
     if (keys === undefined || keys === null) return;
@@ -359,7 +361,7 @@ class Launcher {
   #kill(): void {
     for (const member of this.#members) {
       if (member.child === null) continue;
-      this.#print(`${member.name} did not stop in time and is killed`);
+      this.#print(`${member.name} did not stop in time; killing it`);
       member.child.kill('SIGKILL');
     }
   }
@@ -386,7 +388,7 @@ function createMember(node: PlannedNode, restartMilliseconds: number): Member {
     healthy: false,
     everHealthy: false,
     isolated: false,
-    reasons: ['does not answer'],
+    reasons: ['not responding'],
     lastError: '',
   };
 }

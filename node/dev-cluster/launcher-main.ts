@@ -37,10 +37,14 @@ function refuse(error: string): number {
 async function run({ nodes = 1, port = 0, dataFolder, settings = {}, ...others }: StartOptions): Promise<number> {
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    return refuse(`unknown option "${unknown}": known are nodes, port, dataFolder, settings, log, timeoutMilliseconds`);
+    return refuse(
+      `unknown option "${unknown}": the valid options are nodes, port, dataFolder, settings, log, timeoutMilliseconds`,
+    );
   const decided = Object.keys(settings).find((key) => launcherKeys.includes(key));
   if (decided !== undefined)
-    return refuse(`settings: ${decided} is chosen for each node; use the options nodes, port, dataFolder and log`);
+    return refuse(
+      `settings: ${decided} is set automatically for each node; use the options nodes, port, dataFolder and log instead`,
+    );
   const data = dataFolder === undefined ? '--ephemeral' : `--data=${dataFolder}`;
   const parsed = parseLaunchFlags([`--nodes=${nodes}`, `--port=${port}`, data]);
   if (!parsed.ok) return refuse(parsed.error);

@@ -25,25 +25,26 @@ export const peerPortOffset = 20_000;
 const portMax = 65535 - peerPortOffset - (nodesMax - 1);
 
 export const launchHelp = `usage: warren start [--nodes 1|3|5] [--data DIR | --ephemeral] [--port PORT] [--json]
-       npm start -- [the same]
+       npm start -- [FLAGS]
 
-Runs a whole cluster on this machine until Ctrl-C and restarts nodes that die.
+Runs a complete cluster on this machine until you press Ctrl-C. Nodes that crash are restarted.
 
-  --nodes 1|3|5  how many nodes; default 3
-  --data DIR     folder for the nodes' data; default ./data
-  --ephemeral    keeps the data in a temporary folder, removed at the end
-  --port PORT    AMQP port of the first node; default 5672. Node i takes PORT+i-1 for AMQP, PORT+${httpPortOffset}+i-1 for HTTP and
-                 PORT+${peerPortOffset}+i-1 for its peers. The default ports of other protocols, such as 9092 for Kafka, move along with PORT.
-                 MQTT begins at 1883, STOMP at 61613 and Redis at 6379; with another PORT at PORT+16000,
-                 PORT+13000 and PORT+7000.
-                 0 takes free ports: those of the data folder's last run, if they are free.
-  --json         prints one line of JSON with the addresses when the cluster is ready, and all other lines to standard error
+  --nodes 1|3|5  the number of nodes; default: 3
+  --data DIR     the data directory; default: ./data
+  --ephemeral    stores the data in a temporary directory that is deleted on exit
+  --port PORT    the AMQP port of the first node; default: 5672. Node i uses PORT+i-1 for AMQP, PORT+${httpPortOffset}+i-1 for HTTP
+                 and PORT+${peerPortOffset}+i-1 for traffic between nodes. Other default ports, such as 9092 for Kafka, shift by
+                 the same amount as PORT. MQTT ports start at 1883, STOMP at 61613 and Redis at 6379. If you change
+                 PORT, they start at PORT+16000, PORT+13000 and PORT+7000.
+                 0 picks free ports, and prefers the ports last used with this data directory.
+  --json         prints the addresses as one line of JSON when the cluster is ready; other output goes to standard error
 
-Keys, on a terminal: k kills the node that leads most shards (kill -9; it restarts), p cuts that node off from the others, r reconnects it,
-q quits.
+In a terminal, press k to kill the node that leads the most shards (kill -9; the node restarts), p to cut that node off
+from the other nodes, r to reconnect it, and q to quit.
 
-Set other settings of the nodes by WARREN_* environment variables: "warren node --help all" lists them. The terminal shows the nodes'
-warnings and errors; WARREN_LOG_LEVEL=info shows more. A port set in this way is that of the first node; the others take the next ones.`;
+Use WARREN_* environment variables for other node settings; "warren node --help all" lists them. If you set a port this
+way, the first node uses that port and the other nodes use the following ports. The nodes log only warnings and errors;
+set WARREN_LOG_LEVEL=info to see more.`;
 
 export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult {
   const fail = (error: string): LaunchOptionsResult => ({ ok: false, error });
@@ -60,7 +61,7 @@ export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult 
       },
     }).values;
   } catch (error) {
-    return fail(`${(error as Error).message.split('. ', 1)[0]}: "warren start --help" lists the flags`);
+    return fail(`${(error as Error).message.split('. ', 1)[0]}: see "warren start --help"`);
   }
   const { nodes = '3', port = `${usualPort}`, data, ephemeral = false, json = false } = values;
   if (!nodesAllowed.includes(nodes)) return fail(`--nodes = "${nodes}": must be one of ${nodesAllowed.join(', ')}`);
@@ -68,7 +69,7 @@ export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult 
     return fail(`--port = "${port}": must be an integer from 1 to ${portMax}, or 0 for free ports`);
   }
   if (data === '') return fail('--data = "": must be a path');
-  if (ephemeral && data !== undefined) return fail('--ephemeral and --data: must not be given together');
+  if (ephemeral && data !== undefined) return fail('--ephemeral and --data cannot be used together');
   return {
     ok: true,
     options: { nodesCount: Number(nodes), port: Number(port), dataFolder: ephemeral ? null : folderOf(data) },

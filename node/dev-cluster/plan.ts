@@ -153,6 +153,9 @@ function findSharedPort(nodes: readonly PlannedNode[]): string | null {
   const owners = new Map(nodes.flatMap(({ config }) => config.ports.map((port) => [port, config.name] as const)));
   const [pair] = findSharedAddresses([...owners.keys()]);
   if (pair === undefined) return null;
-  const [first, second] = pair.map((port) => `${port.key} of ${owners.get(port)}`);
-  return `port ${pair[0].port} is ${first} and ${second}, which share this machine: choose another port for one of the settings`;
+  const [first, second] = pair.map((port) => `${port.key} on ${owners.get(port)}`);
+  return (
+    `port ${pair[0].port} is used for both ${first} and ${second}, and the nodes share this machine: choose ` +
+    'another port for one of the settings'
+  );
 }

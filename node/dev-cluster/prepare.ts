@@ -81,8 +81,8 @@ function recordNewPort(
 ): string | null {
   // Further processes find their cluster by the addresses that they stored when they joined.
   if (nodes.some(({ config }) => processesWithData(config.dataFolder).length > 0)) {
-    const way = former === null ? 'give the --port of their last run' : `free the ports of --port ${former}`;
-    return `--port 0: the nodes in ${dataFolder} have several processes, and cannot move to other ports; ${way}`;
+    const way = former === null ? 'use the same --port as in their last run' : `free the ports of --port ${former}`;
+    return `--port 0: the nodes in ${dataFolder} have several processes and cannot change their ports; ${way}`;
   }
   try {
     replaceFile(dataFolder, portFile, `${port}\n`);
@@ -117,16 +117,16 @@ async function prepareAt(
   for (const { config } of plan.nodes) {
     const refused = checkDataFolder(config);
     if (refused !== null)
-      return fail(`${refused}; --data DIR names another folder, and --ephemeral takes a temporary one`);
+      return fail(`${refused}; use --data DIR for another directory, or --ephemeral for a temporary directory`);
   }
   for (const { config } of plan.nodes) {
     const busy = await findBusyAddress(config);
     if (busy === null) continue;
-    const why = busy.code === 'EADDRINUSE' ? 'is used by another program' : `cannot be used (${busy.code})`;
+    const why = busy.code === 'EADDRINUSE' ? 'is in use by another program' : `cannot be used (${busy.code})`;
     const free = await findPortNearby(port, planAt);
     const way =
-      free === null ? 'choose others with --port' : `try other ports: ${startCommand(environment)} --port ${free}`;
-    return fail(`port ${busy.port} on ${busy.host} ${why}, and ${config.name} needs it (${busy.key}); ${way}`);
+      free === null ? 'choose other ports with --port' : `try other ports: ${startCommand(environment)} --port ${free}`;
+    return fail(`port ${busy.port} on ${busy.host} ${why}, but ${config.name} needs it (${busy.key}); ${way}`);
   }
   try {
     makeFolder(dataFolder);
@@ -136,7 +136,8 @@ async function prepareAt(
   }
   const notes = taken.map(
     (one) =>
-      `port ${one.port} is taken, so ${clientsOf(one)} cannot connect: ${environmentName(one.key)}=PORT chooses another for the first node`,
+      `port ${one.port} is in use, so ${clientsOf(one)} cannot connect: set ${environmentName(one.key)}=PORT to ` +
+      'choose another port for the first node',
   );
   const isSecretNew = secret.isNew && plan.environment.WARREN_CLUSTER_SECRET === secret.value;
   const marked = { ...plan.environment, ...(isSecretNew && { [newSecretVariable]: '1' }) };
@@ -189,7 +190,7 @@ function readSecret(dataFolder: string): Secret {
     if (/^\S{16,256}$/.test(value)) return { ok: true, value, isNew: false };
     return {
       ok: false,
-      error: `${file}: damaged; the nodes' shared secret must be 16 to 256 characters (delete it for a new one)`,
+      error: `${file} is damaged: the cluster secret must be 16 to 256 characters. Delete the file to generate a new secret`,
     };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

@@ -35,7 +35,7 @@ it('launchers that choose at the same moment get different ports, though no node
   expect(ports.sort()).toEqual([choices.first, choices.first + 3, choices.last]);
   expect(all.find(({ ok }) => !ok)).toEqual({
     ok: false,
-    error: expect.stringContaining('choose one with --port PORT'),
+    error: expect.stringContaining('choose a port with --port PORT'),
   });
   for (const one of all) if (one.ok) one.release();
   expect((await reserve(choices)).ok).toBe(true);

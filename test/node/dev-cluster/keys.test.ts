@@ -76,7 +76,7 @@ async function told(order: string): Promise<string> {
 it('k kills the node that leads most groups, and it restarts', async () => {
   const { terminal } = await ready(3, 'n2:1,3;n1:2');
   terminal.write('k');
-  expect(await line(/^k:/)).toBe('k: kill -9 n2, which leads 2 of 4');
+  expect(await line(/^k:/)).toBe('k: kill -9 n2, which leads 2 of 4 Raft groups');
   expect(await line(/^n2 died/)).toContain('signal SIGKILL');
   await line(/^n2 is back/);
 });
@@ -86,16 +86,16 @@ it('p cuts that node off, then the next one, and r reconnects them', async () =>
   const { terminal } = await ready(3, 'n2:1,4;n3:1,4;n1:3');
   terminal.write('p');
   expect(await line(/^p:/)).toBe(
-    'p: n3, which leads 2 of 4, is cut off from the other nodes, but not from its clients. r heals',
+    'p: n3, which leads 2 of 4 Raft groups, is cut off from the other nodes, but not from its clients. Press r to reconnect it',
   );
   expect(await told('true')).toBe('n3');
   terminal.write('p');
   expect(await line(/^p:/)).toBe(
-    'p: n2, which leads 2 of 4, is cut off from the other nodes, but not from its clients. 1 of 3 are no majority: publishes get no confirms. r heals',
+    'p: n2, which leads 2 of 4 Raft groups, is cut off from the other nodes, but not from its clients. There is no quorum with 1 of 3 nodes, so publishes are not confirmed. Press r to reconnect it',
   );
   expect(await told('true')).toBe('n2');
   terminal.write('rr');
-  expect(await line(/^r:/)).toBe('r: n2, n3 can reach the others again');
+  expect(await line(/^r:/)).toBe('r: n2, n3 can reach the other nodes again');
   expect([await told('false'), await told('false')].sort()).toEqual(['n2', 'n3']);
   expect(await line(/^r:/)).toBe('r: no node is cut off');
 });
@@ -112,7 +112,7 @@ it('a node that was cut off and died is connected after its restart', async () =
 it('tells when there is no node for a fault', async () => {
   const { terminal } = await ready(1, '');
   terminal.write('kpx');
-  expect(await line(/^k:/)).toBe('k: no node leads now');
+  expect(await line(/^k:/)).toBe('k: no node is a leader right now');
   expect(await line(/^p:/)).toBe('p: the cluster has only one node');
   terminal.write('?');
   expect(await line(/^keys:/)).toBe('keys: k kill the leader  p partition it  r heal  q quit');

@@ -102,7 +102,7 @@ describe('the flags of warren start', () => {
     [['--port', '46000'], '--port = "46000": must be an integer from 1 to 45531'],
     [['--port', 'x'], '--port = "x": must be an integer'],
     [['--data', ''], '--data'],
-    [['--data', 'x', '--ephemeral'], 'must not be given together'],
+    [['--data', 'x', '--ephemeral'], 'cannot be used together'],
     [['--colour'], "Unknown option '--colour'"],
     [['start'], 'Unexpected argument'],
   ])('refuse %o', (flags, message) => {
@@ -151,7 +151,7 @@ describe('the settings of the nodes', () => {
     const files = { WARREN_TLS_CERTIFICATE_FILE: 'c.pem', WARREN_TLS_KEY_FILE: 'k.pem' };
     const both = { WARREN_KAFKA_PORT: '9092', WARREN_KAFKA_TLS_PORT: '9093', ...files };
     expect(kafkaOf(both)).toBe(
-      'port 9093 is kafka.tls.port of n1 and kafka.port of n2, which share this machine: choose another port for one of the settings',
+      'port 9093 is used for both kafka.tls.port on n1 and kafka.port on n2, and the nodes share this machine: choose another port for one of the settings',
     );
     expect(kafkaOf({ ...both, WARREN_KAFKA_TLS_PORT: '9292' })).toEqual(['9092 ', '9093 ', '9094 ']);
   });
@@ -215,7 +215,7 @@ describe('a launcher', () => {
       );
     }
     expect(await line(/^ready/)).toContain(`amqp://guest:guest@127.0.0.1:${port} `);
-    expect(await line(/in a browser/)).toContain(`  http://127.0.0.1:${port + 10000}/ `);
+    expect(await line(/opens the web UI/)).toContain(`  http://127.0.0.1:${port + 10000}/ `);
     // The nodes' own lines are printed unchanged. All nodes have the same secret, which only the user may read.
     expect(JSON.parse(await line(/^\{.*"node":"n2"/))).toMatchObject({ msg: 'the fake runs' });
     const secret = readFileSync(join(root, 'secret'), 'utf8').trim();
@@ -243,7 +243,7 @@ describe('a launcher', () => {
     const port = await freeBasePort();
     const { done, stop } = start({ nodesCount: 3, dataFolder: root, port }, { environment: { FAKE_LEFT: 'n2' } });
     await line(/^ready/);
-    expect(lines.filter((text) => text.includes('n2 has left the cluster for good'))).toHaveLength(1);
+    expect(lines.filter((text) => text.includes('n2 has permanently left the cluster'))).toHaveLength(1);
     expect(lines.some((text) => text.startsWith('n2 died'))).toBe(false);
     stop();
     expect(await done).toBe(0);
@@ -274,7 +274,7 @@ describe('a launcher', () => {
     const { done } = start({ nodesCount: 3, dataFolder: root, port }, { environment: { FAKE_REFUSE: 'n2' } });
     expect(await done).toBe(1);
     expect(await line(/^n2: /)).toBe('n2: warren: something that n2 cannot start with');
-    expect(await line(/^warren:/)).toBe('warren: n2 cannot start; all nodes are stopped');
+    expect(await line(/^warren:/)).toBe('warren: n2 cannot start; stopping all nodes');
     expect(lines.some((text) => text.startsWith('ready'))).toBe(false);
   });
 
@@ -286,7 +286,7 @@ describe('a launcher', () => {
     stop();
     expect(await done).toBe(1);
     expect(lines.slice(-2)).toEqual([
-      'n1 did not stop in time and is killed',
+      'n1 did not stop in time; killing it',
       'n1 did not stop cleanly (signal SIGKILL)',
     ]);
   });
@@ -300,7 +300,7 @@ describe('a launcher', () => {
     expect(lines).toEqual([
       expect.stringMatching(
         new RegExp(
-          `^warren: port ${port + 10001} on 127.0.0.1 is used by another program, and n2 needs it \\(http\\.port\\); try other ports: warren start --port \\d+$`,
+          `^warren: port ${port + 10001} on 127.0.0.1 is in use by another program, but n2 needs it \\(http\\.port\\); try other ports: warren start --port \\d+$`,
         ),
       ),
     ]);
@@ -345,13 +345,13 @@ describe('a launcher', () => {
     start({ nodesCount: 1, dataFolder: root, port: 0 }, { times: { patience: 2_000 } });
     // On a busy machine the reason may still be that the node does not answer.
     expect(await line(/^ready|is not ready yet/)).toMatch(
-      /^n1 is not ready yet: (lacks the addresses of n1|does not answer)$/,
+      /^n1 is not ready yet: (waiting for the addresses of n1|not responding)$/,
     );
   });
 
   it('prints the reasons while nodes do not become ready', async () => {
     const port = await freeBasePort();
     start({ nodesCount: 1, dataFolder: root, port }, { times: { patience: 1 } });
-    expect(await line(/not ready/)).toBe('n1 is not ready yet: does not answer');
+    expect(await line(/not ready/)).toBe('n1 is not ready yet: not responding');
   });
 });
