@@ -56,7 +56,7 @@ export async function askTrouble(http: string): Promise<string | null> {
     if (statusCode === 200) return null;
     return (JSON.parse(text) as { readonly reasons?: readonly string[] }).reasons?.join('; ') ?? `status ${statusCode}`;
   } catch (error) {
-    return `no answer: ${(error as Error).message}`;
+    return `no response: ${(error as Error).message}`;
   }
 }
 
@@ -91,7 +91,7 @@ export async function askApi(http: string, method: string, path: string, fields?
     reset: true,
   });
   const text = await body.text();
-  if (statusCode >= 300) throw new Error(`${method} ${path} was refused with status ${statusCode}: ${text}`);
+  if (statusCode >= 300) throw new Error(`${method} ${path} failed with status ${statusCode}: ${text}`);
   return text;
 }
 

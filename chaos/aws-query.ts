@@ -32,5 +32,5 @@ export async function callAws(http: string, service: Service, Action: string, fi
 /** Rejects if the node refuses. */
 export async function askAws(http: string, service: Service, action: string, fields: Fields): Promise<void> {
   const { status, text } = await callAws(http, service, action, fields);
-  if (status !== 200) throw new Error(`${action} was refused with status ${status}: ${text}`);
+  if (status !== 200) throw new Error(`${action} failed with status ${status}: ${text}`);
 }

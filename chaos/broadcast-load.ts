@@ -30,7 +30,8 @@ export function startBroadcastLoad(topic: string, nodes: readonly TargetNode[]):
       clients.stop();
       const [unserved] = clients.unserved;
       const problem = isAnswered ? null : 'a broadcast was not acknowledged';
-      const incomplete = unserved === undefined ? problem : `${unserved} was never served`;
+      const incomplete =
+        unserved === undefined ? problem : `${unserved} never received an acknowledgement or a message`;
       return { unanswered: 0, leftovers: [], incomplete, violations };
     },
     async remove() {},

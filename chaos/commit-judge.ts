@@ -42,14 +42,18 @@ export class CommitJudge {
         report(stored === 0 ? 'lost' : 'torn', name, `stored ${stored} of its ${outputs.length} messages`);
       for (const id of inputs) {
         if (remaining.has(id) || acknowledgedBy.has(id))
-          report('torn', name, `was applied, and ${acknowledgedBy.get(id) ?? 'the drain'} also took its input ${id}`);
+          report(
+            'torn',
+            name,
+            `was committed, but ${acknowledgedBy.get(id) ?? 'the final drain'} also consumed its input ${id}`,
+          );
         acknowledgedBy.set(id, name);
       }
     }
     for (const id of seen)
       if (!remaining.has(id) && !acknowledgedBy.has(id))
         report('torn', id, 'was acknowledged by a transaction that stored none of its messages');
-    for (const id of left) if (!remaining.delete(id)) report('duplicate', id, 'was left in its queue twice');
+    for (const id of left) if (!remaining.delete(id)) report('duplicate', id, 'remained in its queue as two copies');
     return violations.slice(0, violationsMax);
   }
 }

@@ -31,16 +31,17 @@ const urlExample = 'amqp://guest:guest@127.0.0.1:5672';
 
 export const demoHelp = `usage: npm run demo -- [--url URL]... [--rate N] [--seconds S] [--plain]
 
-Publishes and consumes beside a running cluster and counts: what was sent, confirmed, received, lost. Start a cluster in another
-terminal (npm start), and kill its nodes there (k kills the leader, p cuts it off, r heals); no confirmed message may get lost.
+Runs a producer and a consumer against a running cluster, and counts the sent, confirmed, received and lost messages.
+Start a cluster in another terminal with "npm start". In that terminal, press k to kill the leader, p to cut it off
+from the other nodes, and r to reconnect it. No confirmed message should be lost.
 
-  --url URL    a node, as amqp://user:password@host:port; repeatable; default: the nodes of the cluster that npm start runs on this
-               machine, whatever their ports
-  --rate N     messages a second; default ${rateDefault}
-  --seconds S  ends by itself; default: at Ctrl-C
-  --plain      plain lines, also on a terminal
+  --url URL    a node, as amqp://user:password@host:port; may be repeated; default: the nodes that "npm start" is
+               running on this machine
+  --rate N     messages per second; default: ${rateDefault}
+  --seconds S  exits after this time; default: runs until you press Ctrl-C
+  --plain      prints plain lines instead of the live view
 
-Exit status: 0 no message was lost; 1 a message was lost; 2 no broker answers, or no message was confirmed; 64 invalid flags.`;
+Exit status: 0 no message was lost; 1 a message was lost; 2 no broker responded, or no message was confirmed; 64 invalid flags.`;
 
 export interface DemoOptions {
   readonly urls: readonly string[];
@@ -84,7 +85,7 @@ export function parseDemoFlags(
   if (values.help) return null;
   for (const url of values.url ?? [])
     if (!URL.canParse(url) || !/^amqps?:$/.test(new URL(url).protocol))
-      throw new Error(`--url = "${url}": must be like ${urlExample}`);
+      throw new Error(`--url = "${url}": must be an AMQP URL such as ${urlExample}`);
   const whole = (name: string, text: string, max: number) => {
     if (!/^[0-9]{1,9}$/.test(text) || Number(text) < 1 || Number(text) > max)
       throw new Error(`--${name} = "${text}": must be an integer from 1 to ${max}`);
@@ -104,7 +105,7 @@ export async function runDemo(options: DemoOptions, { out, signal }: DemoIo): Pr
   const failures = await declare(options.urls, queues);
   if (failures !== null) {
     out.write(
-      `${failures}\nStart a cluster in another terminal with "npm start", or name the nodes of a running one: --url ${urlExample}\n`,
+      `${failures}\nStart a cluster in another terminal with "npm start", or specify the nodes of a running cluster: --url ${urlExample}\n`,
     );
     return 2;
   }
@@ -122,7 +123,7 @@ export async function runDemo(options: DemoOptions, { out, signal }: DemoIo): Pr
   const deadline = performance.now() + finishMillisecondsMax;
   while (tally.unconfirmedCount + tally.awaitedCount > 0 && performance.now() < deadline) {
     await sleep(tickMilliseconds);
-    screen.draw('ending: waiting for messages in flight');
+    screen.draw('stopping: waiting for messages in flight');
   }
   const isConnected = producer.node.isConnected && consumer.node.isConnected;
   await Promise.all([producer.stop(), consumer.stop()]);
@@ -148,7 +149,9 @@ async function declare(urls: readonly string[], queues: readonly string[]): Prom
       }
     }
     if (!isDeclared)
-      return ['No broker answers:', ...[...failures].map(([url, why]) => `  ${new URL(url).host}: ${why}`)].join('\n');
+      return ['No broker responded:', ...[...failures].map(([url, why]) => `  ${new URL(url).host}: ${why}`)].join(
+        '\n',
+      );
   }
   return null;
 }
@@ -158,7 +161,7 @@ const quorum = { 'x-queue-type': 'quorum' };
 /** An error of several attempts has an empty message; take its code. */
 function reasonOf(error: unknown): string {
   const { message, code } = error as { message?: string; code?: string };
-  return message || code || 'does not answer';
+  return message || code || 'no response';
 }
 
 /** Deletes the demo's own queues through any node that answers. */

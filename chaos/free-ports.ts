@@ -22,7 +22,7 @@ export async function freePorts(count: number): Promise<number[]> {
     const ports = Array.from({ length: count }, (_, i) => first + i);
     if (await reservePorts(ports)) return ports;
   }
-  throw new Error(`no ${count} free ports in a row between ${firstPort} and ${lastPort}`);
+  throw new Error(`cannot find ${count} consecutive free ports between ${firstPort} and ${lastPort}`);
 }
 
 /** Reserves the blocks of these ports for as long as this process runs. False, and nothing is reserved, if a block is reserved or a port is in use. */

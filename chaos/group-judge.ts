@@ -40,10 +40,18 @@ export class GroupJudge {
     given?.delete(partition);
     const place = `${this.#topic}-${partition}`;
     if (committed !== undefined && offset < committed)
-      this.#report('back', place, `continued at offset ${offset} for ${member}, after ${committed} was stored`);
+      this.#report(
+        'back',
+        place,
+        `resumed at offset ${offset} for ${member}, although offset ${committed} had been committed`,
+      );
     const seen = this.#seen[partition]!;
     if (offset > seen)
-      this.#report('lost', place, `continued at offset ${offset} for ${member}, and no member has seen ${seen}`);
+      this.#report(
+        'lost',
+        place,
+        `resumed at offset ${offset} for ${member}, although no member had received offset ${seen}`,
+      );
     this.#seen[partition] = Math.max(seen, offset + 1);
   }
 

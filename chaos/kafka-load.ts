@@ -239,7 +239,7 @@ export class KafkaLoad implements Load {
       ...(this.#transactions?.judge.violations ?? []),
     ];
     const incomplete = !isRead
-      ? 'the consumer group did not come to the end of the topic'
+      ? 'the consumer group did not reach the end of the topic'
       : isAllRead
         ? (unjudged ?? null)
         : 'the topic could not be read to its end';

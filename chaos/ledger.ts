@@ -128,16 +128,17 @@ export function readContent(path: string): LedgerContent {
     number++;
     const value = parse(line);
     if (about === null) {
-      if (value?.ledger !== format) throw new Error(`${path} is not a ledger that this version can read`);
+      if (value?.ledger !== format)
+        throw new Error(`${path} is not a ledger, or has a format that this version cannot read`);
       about = value as About;
       return;
     }
-    const damage = isClosed ? 'follows the last line' : damageOf(value, events);
+    const damage = isClosed ? 'follows the closing line' : damageOf(value, events);
     if (damage !== null) throw new Error(`${path} is damaged: line ${number} ${damage}`);
     if (value!.kind === 'closed') isClosed = true;
     else events.push(value as HistoryEvent);
   });
-  if (about === null) throw new Error(`${path} is empty, or torn in its first line`);
+  if (about === null) throw new Error(`${path} is empty, or its first line is truncated`);
   return { about, events, isClosed, isTorn };
 }
 
@@ -147,7 +148,7 @@ export function judgeLedger(path: string, say: (text: string) => void = console.
   try {
     content = readContent(path);
   } catch (error) {
-    say(`not judged: ${(error as Error).message}`);
+    say(`cannot check the ledger: ${(error as Error).message}`);
     return 2;
   }
   const { about, events, isClosed, isTorn } = content;
@@ -156,11 +157,11 @@ export function judgeLedger(path: string, say: (text: string) => void = console.
   const verdict = checkHistory(events, { drained });
   const words = Object.entries(about).flatMap(([key, value]) => (key === 'ledger' ? [] : [`${key} ${value}`]));
   say([path, ...words, `${events.length} events`].join(', '));
-  if (isTorn) say('the last line is torn and was left out');
+  if (isTorn) say('the last line is truncated and was ignored');
   say(explain(verdict));
   if (!verdict.ok) return 1;
   if (drained) return 0;
-  say('inconclusive: the run ended before its queues were drained, so missing messages cannot be judged');
+  say('inconclusive: the run ended before its queues were drained, so it cannot be checked for lost messages');
   return 2;
 }
 
@@ -217,7 +218,7 @@ const fields: Readonly<Record<HistoryEvent['kind'], Readonly<Record<string, stri
 const places = ['publish', 'invoke', 'deliver', 'change'] as const;
 
 function damageOf(line: Line | null, events: readonly HistoryEvent[]): string | null {
-  if (line === null) return 'is no JSON object';
+  if (line === null) return 'is not a JSON object';
   const { kind } = line;
   if (kind === 'closed')
     return line.events === events.length ? null : `reports ${line.events} events, but the file has ${events.length}`;
@@ -228,7 +229,8 @@ function damageOf(line: Line | null, events: readonly HistoryEvent[]): string | 
   }
   for (const name of places) {
     const place = line[name];
-    if (typeof place === 'number' && events[place]?.kind !== name) return `(${kind}) belongs to no ${name}`;
+    if (typeof place === 'number' && events[place]?.kind !== name)
+      return `(${kind}) does not refer to an earlier ${name} event`;
   }
   return null;
 }

@@ -248,7 +248,7 @@ export class LocalNode {
   }
 
   start(): void {
-    if (this.#child) throw new Error(`${this.name} runs already`);
+    if (this.#child) throw new Error(`${this.name} is already running`);
     const output = openSync(this.#outputFile, 'a');
     const { flags, environment, program = this.#program }: Launch = this.#launchOf?.(this) ?? plainLaunch;
     // Only one node of a machine gets Kafka's usual port. Earlier releases do not know the setting.
@@ -311,7 +311,7 @@ export class LocalNode {
 
   /** The error for a node that should run, with the reason that it gave. */
   ended(): Error {
-    return new Error(`${this.name} has ended with ${this.lastExit}:\n${this.output(2)}`);
+    return new Error(`${this.name} exited with ${this.lastExit}:\n${this.output(2)}`);
   }
 
   output(lines = 25): string {

@@ -62,12 +62,12 @@ async function run(options: ChaosOptions, io: ChaosIo): Promise<number> {
   const replay = replayOf(options, seed);
   const plan = planRun(options.scenarios, options.seconds);
   const count = plan.scenarios.length;
-  const faults = `${plan.faultSeconds.toFixed(0)} s of faults in each`;
+  const faults = `${plan.faultSeconds.toFixed(0)} s of faults per scenario`;
   const minutes = Math.ceil((count * (plan.faultSeconds + overheadSeconds)) / 60);
   io.print(`seed ${seed}; to repeat this run: ${replay}`);
   io.print(
     plan.leftOut.length === 0
-      ? `${counted(count, 'scenario')}, ${faults}; about ${counted(minutes, 'minute')} in all`
+      ? `${counted(count, 'scenario')}, ${faults}; about ${counted(minutes, 'minute')} in total`
       : `${count} of ${options.scenarios.length} scenarios fit into ${options.seconds} s, ${faults}`,
   );
   const { target } = options;
@@ -131,9 +131,15 @@ export function summaryOf(report: ChaosReport, machine: Machine): string[] {
   );
   const { unchecked } = sumsOf(report.scenarios);
   const lines = [
-    `${report.outcome}: ${outcomes.join(', ')}; ${sum(({ counts }) => counts?.confirmed ?? 0)} messages confirmed, ` +
-      `${sum(({ counts }) => counts?.delivered ?? 0)} received, ${sum(({ violations }) => violations)} violations`,
-    ...(unchecked === 0 ? [] : [`${unchecked} confirmed messages were not checked: their queues were not emptied`]),
+    `${report.outcome}: ${outcomes.join(', ')}; ${sum(({ counts }) => counts?.confirmed ?? 0)} messages ` +
+      `confirmed, ${sum(({ counts }) => counts?.delivered ?? 0)} received, ` +
+      `${counted(
+        sum(({ violations }) => violations),
+        'violation',
+      )}`,
+    ...(unchecked === 0
+      ? []
+      : [`${unchecked} confirmed messages were not checked, because their queues were not drained`]),
     ...inconclusive.map(({ name, reason }) => `${name}: inconclusive: ${reason.split('\n', 1)[0]}`),
     ...missed.map(
       (one) =>
@@ -144,8 +150,9 @@ export function summaryOf(report: ChaosReport, machine: Machine): string[] {
   const doubtful = [...new Set([...inconclusive, ...missed])].map(({ name }) => name).join(',');
   if (doubtful !== '' && machine.load > busyLoad * machine.processors)
     lines.push(
-      `This machine is busy: load ${machine.load.toFixed(0)} on ${counted(machine.processors, 'processor')}. ` +
-        `That alone can cause the results above. Repeat these scenarios when it is idle: npm run chaos -- --scenario ${doubtful}`,
+      `This machine is busy: the load average is ${machine.load.toFixed(0)} on ` +
+        `${counted(machine.processors, 'CPU')}. High load alone can cause the results above. Run these scenarios ` +
+        `again when the machine is idle: npm run chaos -- --scenario ${doubtful}`,
     );
   if (report.leftOut.length > 0) lines.push(`not run, because --duration was too short: ${report.leftOut.join(', ')}`);
   return lines;
@@ -161,7 +168,7 @@ export async function chaosProgram(flags: readonly string[]): Promise<number> {
       if (interrupted.signal.aborted && performance.now() - interruptedAt > secondSignalMilliseconds) process.exit(2);
       if (interrupted.signal.aborted) return;
       interruptedAt = performance.now();
-      process.stderr.write('\nending: healing all faults first (press Ctrl-C again to end at once)\n');
+      process.stderr.write('\nstopping after all faults are healed (press Ctrl-C again to exit immediately)\n');
       interrupted.abort();
     });
   return chaosMain(flags, {

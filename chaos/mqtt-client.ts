@@ -138,7 +138,7 @@ export class MqttClient {
     }
     if (packet.cmd !== 'connack') this.#session.nonsense(`got ${packet.cmd} before CONNACK`);
     if (packet.cmd !== 'connack' || packet.returnCode !== 0) return this.drop();
-    if (this.#opened > 0 && !packet.sessionPresent) this.#session.nonsense('the broker has forgotten the session');
+    if (this.#opened > 0 && !packet.sessionPresent) this.#session.nonsense('the broker lost the persistent session');
     this.#opened++;
     this.#isOpen = true;
     this.#session.opened(this.#node);

@@ -97,7 +97,9 @@ export class MqttLoad implements Load {
       if (performance.now() - quietSince > (isMissing ? quietMillisecondsMissing : quietMilliseconds)) return null;
       if (signal?.aborted === true) return 'the drain was interrupted';
       if (performance.now() > deadline)
-        return away.length === 0 ? 'deliveries did not end' : `a session could not be resumed at node ${node}`;
+        return away.length === 0
+          ? 'deliveries did not stop before the drain timed out'
+          : `a session could not be resumed at node ${node}`;
     }
   }
 

@@ -46,37 +46,41 @@ const rateMax = 100_000;
 const defaults = { scenario: 'all', nodes: '3', rate: '600', out: 'data/chaos' };
 
 export const chaosHelp = `usage: warren chaos [--scenario NAME,…|all] [--duration S] [--seed N] [--target local|compose|URL,URL…]
-       npm run chaos -- [the same]
+       npm run chaos -- [FLAGS]
 
-Injects faults into a running cluster while clients publish and consume through all its nodes. Then it empties every queue through every
-node and checks what the clients saw: messages that were lost, never published, duplicated, out of order, or delivered again after an
-acknowledgement. Writes a report.
+Injects faults into a running cluster while clients publish and consume through all of its nodes. The command then
+drains every queue through every node and writes a report. The report lists messages that were lost, duplicated,
+delivered out of order, delivered without being published, or delivered again after an acknowledgement.
 
-  --scenario NAME    the faults; several names separated by commas; default all. --list explains each
-  --duration SECONDS plan for the whole run: runs the scenarios that fit and lists the others; default: all of them, about
-                     15 minutes. On a busy machine it takes longer: no scenario ends before its messages are checked
-  --seed N           seed for the random choices of the scenarios; default: a random one, which is printed
+  --scenario NAME    the scenarios to run, separated by commas; default: all. --list describes each scenario
+  --duration SECONDS the time budget for the run; scenarios that do not fit are skipped and listed. By default, all
+                     scenarios run, which takes about 15 minutes. A run can take longer on a busy machine, because
+                     each scenario always finishes checking its messages
+  --seed N           the seed for the scenarios' random choices; default: a random seed, which is printed
   --target TARGET    local: a new cluster of local processes for each scenario (default)
-                     compose: the running cluster of docker-compose.yml, started with its profile chaos
-                     amqp://…,amqp://…: the nodes of any broker; only connections to it get faults
-  --nodes 1|3|5      of a local cluster; default ${defaults.nodes}, or what a scenario needs
-  --rate N|full      messages a second, over all publishers; default ${defaults.rate}. A scenario is limited to two million events,
-                     because all of them are kept in memory for the check
-  --protocol LIST    what the clients speak: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. A list without kafka runs its
-                     loads at once. Kafka and MQTT need the local target
-  --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
-  --features LIST    what the load uses: ${features.join(', ')}.
-                     Transactions span several queues, or with --protocol kafka copy each record to a second topic, exactly once.
-                     Pushes, shovels, remote, sns, broadcasts and outages need --target local
-  --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
-                     of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
-  --out FOLDER       for report.html, report.json, junit.xml and the ledgers; default ${defaults.out}
-  --strict           a stall longer than its scenario's goal fails the run
-  --plain            plain lines, also on a terminal
-  --list             explains the scenarios
+                     compose: the running cluster from docker-compose.yml, started with the chaos profile
+                     amqp://…,amqp://…: the nodes of any AMQP broker; faults affect only client connections
+  --nodes 1|3|5      the number of nodes in a local cluster; default: ${defaults.nodes}, or more if a scenario needs more
+  --rate N|full      the total publish rate in messages per second; default: ${defaults.rate}. A scenario is limited to
+                     two million events, because all events are kept in memory for the check
+  --protocol LIST    the client protocol: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. You can list
+                     several protocols, except kafka, to run them concurrently. kafka and mqtt need --target local
+  --qos 1|2          the QoS of MQTT publishers and subscribers; default: 1. With QoS 2, a duplicate is a violation
+  --features LIST    the broker features that the workload uses:
+                     ${features.join(', ')}.
+                     Transactions span several queues. With --protocol kafka, they copy each record to a second topic
+                     exactly once. pushes, shovels, remote, sns, broadcasts and outages need --target local
+  --toxiproxy WHICH  the Toxiproxy that injects network faults: embedded, path (toxiproxy-server on the PATH), the path
+                     of an executable, or the URL of a running server; default: TOXIPROXY_URL, then path, then embedded
+  --out DIR          the directory for report.html, report.json, junit.xml and the ledgers (the logs of client events);
+                     default: ${defaults.out}
+  --strict           fails the run if confirms stall for longer than a scenario's goal
+  --plain            prints plain lines instead of the live view
+  --list             describes the scenarios
   --judge LEDGER     checks the ledger of an earlier run again
 
-Exit status: 0 passed; 1 a violation; 2 inconclusive; 64 invalid flags. Ctrl-C ends all faults, and writes the report of the run so far.`;
+Exit status: 0 passed; 1 a guarantee was violated; 2 inconclusive; 64 invalid flags.
+Ctrl-C heals all faults and writes a report of the run so far.`;
 
 export function parseChaosFlags(flags: readonly string[]): CommandResult {
   const fail = (error: string): CommandResult => ({ ok: false, error });
@@ -134,7 +138,7 @@ function readOptions(values: Values): ChaosOptions {
   if (out === '') throw new Error('--out = "": must be a path');
   if (toxiproxy !== null && !/^(embedded|path|[./].+|https?:\/\/.+)$/.test(toxiproxy))
     throw new Error(
-      `--toxiproxy = "${toxiproxy}": must be embedded, path, a program, or a URL as http://127.0.0.1:8474`,
+      `--toxiproxy = "${toxiproxy}": must be embedded, path, the path of an executable, or a URL such as http://127.0.0.1:8474`,
     );
   return {
     scenarios: readScenarios(values.scenario.flatMap((names) => names.split(','))),
@@ -157,7 +161,7 @@ function readScenarios(names: readonly string[]): Scenario[] {
   const chosen = new Set<Scenario>();
   for (const name of names) {
     const found = name === 'all' ? scenarios : scenarios.filter((scenario) => scenario.name === name);
-    if (found.length === 0) throw new Error(`--scenario = "${name}": no such scenario; --list explains all`);
+    if (found.length === 0) throw new Error(`--scenario = "${name}": no such scenario; --list shows all scenarios`);
     for (const scenario of found) chosen.add(scenario);
   }
   return [...chosen];
@@ -179,7 +183,9 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
     throw new Error(`--protocol = "${protocol}": needs --target local`);
   const used = readFeatures(wanted);
   if (used.includes('pushes') && target !== 'local')
-    throw new Error(`--features = "${wanted}": pushes need --target local, whose nodes reach this machine's loopback`);
+    throw new Error(
+      `--features = "${wanted}": pushes need --target local, because the nodes must reach this machine's loopback interface`,
+    );
   const local = used.find((name) => name === 'shovels' || name === 'broadcasts' || name === 'outages');
   if (local !== undefined && target !== 'local')
     throw new Error(`--features = "${wanted}": ${local} need --target local`);
@@ -187,7 +193,7 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
     throw new Error(`--features = "${wanted}": remote needs --target local`);
   if (used.includes('sns') && target !== 'local') throw new Error(`--features = "${wanted}": sns needs --target local`);
   if (!known.includes('amqp') && used.some((name) => name !== 'transactions' || protocol !== 'kafka'))
-    throw new Error(`--features = "${wanted}": are those of queues, and need --protocol amqp`);
+    throw new Error(`--features = "${wanted}": these features apply to queues and need --protocol amqp`);
   return known;
 }
 
@@ -204,8 +210,10 @@ function readFeatures(text: string): Feature[] {
     const feature = features.find((known) => known === name);
     if (feature !== undefined) return feature;
     const hint =
-      name === 'dedup' ? 'brokers do not drop duplicates by themselves; the ledger counts them' : 'no such feature';
-    throw new Error(`--features = "${name}": ${hint}; it may be ${features.join(', ')}`);
+      name === 'dedup'
+        ? 'brokers do not drop duplicates by themselves, so the ledger only counts them'
+        : 'no such feature';
+    throw new Error(`--features = "${name}": ${hint}; the valid features are ${features.join(', ')}`);
   });
 }
 

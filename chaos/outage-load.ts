@@ -125,7 +125,7 @@ export class OutageLoad implements Load {
 
   #noteDeleted(queue: Watched): void {
     const early = Math.round(queue.promisedUntil - this.#uptime);
-    const text = `was deleted at least ${early} ms too early: an outage was counted as time without use`;
+    const text = `was deleted at least ${early} ms too early, because an outage was counted as idle time`;
     if (early > 0) this.#violations.push({ kind: 'existence', place: 0, subject: queue.name, text });
     queue.promisedUntil = 0;
   }

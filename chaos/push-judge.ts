@@ -52,20 +52,20 @@ export class PushJudge {
 
   died(body: Buffer): void {
     const id = idOf(body);
-    if (!isPoison(id)) this.#report('overcounted', id, 'is healthy, and became a dead letter');
+    if (!isPoison(id)) this.#report('overcounted', id, 'was dead-lettered, although it is not a poison message');
     this.#arrived(body, this.#dead);
   }
 
   /** Call this when nothing more arrives. */
   finish(): void {
     for (const id of this.awaited)
-      this.#report('lost', id, 'was confirmed, and reached neither its target nor the dead-letter queue');
+      this.#report('lost', id, 'was confirmed, but reached neither its endpoint nor the dead-letter queue');
   }
 
   #arrived(body: Buffer, place: Set<string>): void {
     const id = idOf(body);
-    if (!this.#sent.has(id)) this.#report('phantom', id, 'was pushed, and never published');
-    else if (!this.#isBodyOf(id, body)) this.#report('corrupt', id, 'was pushed with another body');
+    if (!this.#sent.has(id)) this.#report('phantom', id, 'was pushed, but never published');
+    else if (!this.#isBodyOf(id, body)) this.#report('corrupt', id, 'was pushed with a different body');
     if (place.has(id)) this.#repeats++;
     place.add(id);
   }

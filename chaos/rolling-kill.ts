@@ -51,7 +51,7 @@ export async function runRollingKill(cluster: LocalCluster, options: RollingKill
     before = history.confirmed;
     confirmedPerKill.push(confirmed);
     options.onProgress?.(
-      `kill ${kill + 1}/${options.kills}: ${node.name} is back; ${confirmed} confirmed since the last, ` +
+      `kill ${kill + 1}/${options.kills}: ${node.name} is back; ${confirmed} confirmed since the last kill, ` +
         `${history.awaited} not delivered yet`,
     );
   }

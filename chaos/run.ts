@@ -155,7 +155,7 @@ async function closed(target: Target): Promise<null> {
 function missingFor({ abilities, nodes, kind }: Target, { needs, nodesMin }: Scenario): string | null {
   const missing = needs.filter((need) => !abilities.has(need));
   if (missing.length > 0) return `needs ${missing.join(' and ')}, which the ${kind} target does not support here`;
-  return nodes.length >= nodesMin ? null : `needs ${nodesMin} nodes, and there are ${nodes.length}`;
+  return nodes.length >= nodesMin ? null : `needs ${nodesMin} nodes, but the target has ${nodes.length}`;
 }
 
 /** Any violation makes the run a violation. Without a conclusive scenario nothing passes. */
@@ -188,8 +188,8 @@ export function conclude(ending: Ending): { outcome: Outcome; reason: string; vi
   const { verdict, drained, trouble, longestStallMilliseconds: stall, stallMillisecondsMax: goal } = ending;
   const violations = [...verdict.violations, ...(drained?.violations ?? [])];
   if (drained !== null && drained.unanswered > 0) {
-    const text = `${drained.unanswered} publishes got no answer though their connections stayed open`;
-    violations.push({ kind: 'unanswered', place: verdict.counts.events, subject: 'the load', text });
+    const text = `got no response to ${drained.unanswered} of its publishes although their connections stayed open`;
+    violations.push({ kind: 'unanswered', place: verdict.counts.events, subject: 'the workload', text });
   }
   const [first] = violations;
   if (first !== undefined) {
@@ -205,7 +205,7 @@ export function conclude(ending: Ending): { outcome: Outcome; reason: string; vi
   if (ending.strict && goal !== null && stall > goal)
     return {
       outcome: 'violation',
-      reason: `stalled for ${Math.round(stall)} ms, and the goal is ${goal} ms`,
+      reason: `stalled for ${Math.round(stall)} ms, longer than the goal of ${goal} ms`,
       violations,
     };
   return { outcome: 'pass', reason: '', violations };

@@ -57,7 +57,7 @@ export class SnsJudge {
     return [...this.#publishes].flatMap(([id, { queues, isPushed, reached, isAnswered }]) => {
       if (!isAnswered && reached.size === 0 && !this.address.has(id)) return [];
       const places = queues.filter((queue) => !reached.has(queue));
-      if (isPushed && !this.address.has(id)) places.push('the address or its dead-letter queue');
+      if (isPushed && !this.address.has(id)) places.push('the HTTP endpoint or its dead-letter queue');
       return places.map((place) => [id, place] as const);
     });
   }
@@ -70,7 +70,7 @@ export class SnsJudge {
   /** Status 503 leaves the outcome unknown. */
   answered(id: string, status: number, text = ''): void {
     if (status === 503) return;
-    if (status !== 200) return this.#report('nonsense', id, `was answered with status ${status}: ${text}`);
+    if (status !== 200) return this.#report('nonsense', id, `got a response with status ${status}: ${text}`);
     const publish = this.#publishes.get(id)!;
     publish.isAnswered = true;
     if (publish.isPushed) this.address.confirmed(id);
@@ -82,16 +82,16 @@ export class SnsJudge {
     const publish = this.#publishes.get(id);
     this.#copies++;
     if (!publish?.queues.includes(queue)) return this.#report('phantom', id, `does not belong in ${queue}`);
-    if (publish.reached.has(queue)) return this.#report('duplicate', id, `is twice in ${queue}`);
+    if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in ${queue} twice`);
     publish.reached.add(queue);
-    if (!isTextOf(id, body)) this.#report('corrupt', id, `has another body in ${queue}`);
+    if (!isTextOf(id, body)) this.#report('corrupt', id, `has a different body in ${queue}`);
     if (!queue.endsWith('.fifo')) return;
     const group = `${queue} ${id.slice(0, id.lastIndexOf('/'))}`;
     const highest = Math.max(this.#highest.get(group) ?? 0, sequenceOf(id));
     this.#highest.set(group, highest);
     // An unanswered publish may be stored after later ones.
     if (publish.isAnswered && highest > sequenceOf(id))
-      this.#report('order', id, `is behind number ${highest} in ${queue}`);
+      this.#report('order', id, `arrived after number ${highest} in ${queue}`);
   }
 
   /** Call this when nothing more arrives. */

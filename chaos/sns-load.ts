@@ -78,7 +78,7 @@ export class SnsLoad implements Load {
     if (incomplete === null) this.#judge.finish();
     const { counts: sns, violations } = this.#judge;
     const fewest = this.#fewestAnswers();
-    if (fewest < takenMin) incomplete ??= `a topic answered only ${fewest} publishes`;
+    if (fewest < takenMin) incomplete ??= `a topic confirmed only ${fewest} publishes`;
     return { unanswered: signal?.aborted ? 0 : this.#publishers, leftovers: [], incomplete, violations, sns };
   }
 
@@ -112,7 +112,8 @@ export class SnsLoad implements Load {
     };
     const subscription = { TopicArn, Protocol: 'http', Endpoint: handler.url, ...attributeFields(attributes) };
     await askAws(http, 'sns', 'Subscribe', subscription);
-    if (!(await until(() => handler.token !== null))) throw new Error('the address got no SubscriptionConfirmation');
+    if (!(await until(() => handler.token !== null)))
+      throw new Error('the HTTP endpoint received no SubscriptionConfirmation');
     await askAws(http, 'sns', 'ConfirmSubscription', { TopicArn, Token: handler.token! });
     // A DeliveryPolicy has no timeout, and no delays below a second.
     const [{ name, definition }] = JSON.parse(await askApi(http, 'GET', 'pushes')).filter(

@@ -46,14 +46,18 @@ export class StreamJudge {
     const known = this.#records[offset];
     if (known === undefined) this.#first(offset, id);
     else if (known !== id)
-      this.#report('divergent', id, `is at offset ${offset} for ${reader}, where others read ${known}`);
+      this.#report(
+        'divergent',
+        id,
+        `is at offset ${offset} for ${reader}, but other readers got ${known} at that offset`,
+      );
     return offset + 1;
   }
 
   #first(offset: number, id: string): void {
     this.#records[offset] = id;
-    if (!this.#sent.has(id)) return this.#report('phantom', id, `is at offset ${offset}, and was never sent`);
-    if (this.#seen.has(id)) return this.#report('duplicate', id, `is also at offset ${offset}, and was sent once`);
+    if (!this.#sent.has(id)) return this.#report('phantom', id, `is at offset ${offset}, but was never sent`);
+    if (this.#seen.has(id)) return this.#report('duplicate', id, `is also at offset ${offset}, but was sent only once`);
     this.#seen.add(id);
     this.#confirmed.delete(id);
     const colon = id.lastIndexOf(':');
@@ -65,7 +69,7 @@ export class StreamJudge {
 
   /** All readers have read the whole stream: a confirmed record that nobody saw is lost. */
   finish(): void {
-    for (const id of this.#confirmed) this.#report('lost', id, 'was confirmed, and no reader has seen it');
+    for (const id of this.#confirmed) this.#report('lost', id, 'was confirmed, but no reader received it');
   }
 
   #report(kind: ViolationKind, subject: string, text: string): void {

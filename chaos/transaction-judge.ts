@@ -54,26 +54,27 @@ export class TransactionJudge {
     const { input, transaction, place } = output;
     const known = this.#transactions.get(transaction);
     const seen = `was read at ${place} by ${reader}`;
-    if (!known?.inputs.includes(input)) return this.#report('phantom', input, `${seen}, and no worker wrote it`);
+    if (!known?.inputs.includes(input)) return this.#report('phantom', input, `${seen}, but no worker wrote it`);
     if (known.fate === 'open' || known.fate === 'aborted')
-      return this.#report('uncommitted', input, `${seen}, though transaction ${transaction} is ${known.fate}`);
+      return this.#report('uncommitted', input, `${seen}, although transaction ${transaction} is ${known.fate}`);
     const found = this.#found.get(reader)!;
     const first = found.get(input) ?? output;
     found.set(input, first);
-    if (first.place !== place) this.#report('duplicate', input, `${seen}, and at ${first.place}`);
+    if (first.place !== place) this.#report('duplicate', input, `${seen}, and also at ${first.place}`);
   }
 
   /** `open`: the partitions and nodes that still have an unfinished transaction. If there is none, all readers have read the whole output. */
   finish(open: readonly string[]): void {
-    for (const subject of open) this.#report('leftover', subject, 'has an unfinished transaction at rest');
+    for (const subject of open)
+      this.#report('leftover', subject, 'still has an unfinished transaction after the workload stopped');
     if (open.length > 0) return;
     for (const [reader, found] of this.#found) {
       for (const input of this.#inputs)
-        if (!found.has(input)) this.#report('lost', input, `is in the input, and ${reader} found no output for it`);
+        if (!found.has(input)) this.#report('lost', input, `is in the input, but ${reader} found no output for it`);
       for (const [name, { fate, inputs }] of this.#transactions) {
         const count = inputs.filter((input) => found.get(input)?.transaction === name).length;
         if (count < inputs.length && (count > 0 || fate === 'committed'))
-          this.#report(count > 0 ? 'torn' : 'lost', name, `has ${inputs.length} records, and ${reader} found ${count}`);
+          this.#report(count > 0 ? 'torn' : 'lost', name, `has ${inputs.length} records, but ${reader} found ${count}`);
       }
     }
   }

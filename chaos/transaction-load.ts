@@ -84,7 +84,7 @@ export class TransactionLoad {
   async finish(brokers: readonly string[], signal?: AbortSignal): Promise<string | null> {
     const busy = () => this.#workers.find(({ isDone }) => !isDone);
     if (!(await until(() => busy() === undefined, signal)))
-      return `a worker did not come to the end of its input; its last error: ${busy()?.lastError}`;
+      return `a worker did not reach the end of its input; its last error: ${busy()?.lastError}`;
     await Promise.all(this.#workers.map((worker) => worker.stop()));
     const { topic } = this.output;
     const producer = this.#kafka.producer();
@@ -102,7 +102,7 @@ export class TransactionLoad {
     }, signal);
     if (signal?.aborted) return 'interrupted';
     const stuck = (name: string) =>
-      `${name} did not come to the end of the output; its last error: ${this.#lastErrors.get(name) ?? 'none'}`;
+      `${name} did not reach the end of the output; its last error: ${this.#lastErrors.get(name) ?? 'none'}`;
     if (unreadable.size > 0) return stuck('uncommitted-reader');
     if (this.#unreadLive.size > unread.size) return stuck('live-reader');
     if (counts.some(Number.isNaN)) return 'a node did not list its transactions';

@@ -297,7 +297,9 @@ export class Workload implements Load {
       const quiet = performance.now() - Math.max(quietSince, this.#leasesEndAt);
       if (quiet > (isMissing() ? quietMillisecondsMissing : quietMilliseconds)) break;
       if (performance.now() > deadline)
-        incomplete = isOpen ? 'deliveries did not end' : 'a queue could not be consumed through every node';
+        incomplete = isOpen
+          ? 'deliveries did not stop before the drain timed out'
+          : 'a queue could not be consumed through every node';
       else if (signal?.aborted === true) incomplete = 'the drain was interrupted';
       if (incomplete !== null) break;
       await sleep(50);
@@ -312,8 +314,8 @@ export class Workload implements Load {
     for (const [i, url] of urls.entries()) {
       for (const [queue, messages] of await this.#count(url)) {
         this.#history.left(queue, i + 1, messages);
-        if (messages === null) leftovers.push(`${queue} could not be asked through ${url}`);
-        else if (messages > 0) leftovers.push(`${messages} in ${queue} through ${url}`);
+        if (messages === null) leftovers.push(`${queue} could not be queried through ${url}`);
+        else if (messages > 0) leftovers.push(`${queue} still has a message count of ${messages} according to ${url}`);
       }
     }
     return leftovers;

@@ -3,7 +3,7 @@
 // State owned: the samples of the last minute.
 
 import process from 'node:process';
-import { count, duration } from '../report/words.ts';
+import { count, counted, duration } from '../report/words.ts';
 import type { Sample } from '../types.ts';
 import { Area } from '../view/area.ts';
 import { barLines, barsWidth, counter, drawBars, type Line, marginLeft, type Piece } from '../view/picture.ts';
@@ -65,13 +65,17 @@ export class DemoScreen {
     this.#print(this.#sums(tally.awaitedCount));
     const reconnects = producer.reconnects + consumer.reconnects;
     const stall = tally.lastStall === null ? 'no stall' : `longest stall ${duration(tally.longestStallMilliseconds)}`;
-    this.#print(`${stall}, ${count(reconnects)} reconnects, ${count(tally.repeated)} repeated deliveries`);
+    this.#print(`${stall}, ${counted(reconnects, 'reconnect')}, ${counted(tally.repeated, 'duplicate')}`);
     if (tally.unconfirmedCount > 0)
-      this.#print(`${count(tally.unconfirmedCount)} messages got no answer: the broker may have stored them or not`);
+      this.#print(
+        `No confirm arrived for ${counted(tally.unconfirmedCount, 'message')}, which the broker may or may not have stored`,
+      );
     if (tally.awaitedCount === 0) this.#print('Nothing was lost.');
-    else if (isConnected) this.#print(`LOST: ${count(tally.awaitedCount)} messages were confirmed and not received.`);
+    else if (isConnected) this.#print(`LOST: ${counted(tally.awaitedCount, 'message')} confirmed but not received.`);
     else
-      this.#print(`Unknown: ${count(tally.awaitedCount)} confirmed messages were not received, but no node answers.`);
+      this.#print(
+        `Unknown: ${counted(tally.awaitedCount, 'confirmed message')} not received, but no node is responding.`,
+      );
   }
 
   #sample(at: number): void {
@@ -114,7 +118,10 @@ export class DemoScreen {
     return [
       [
         ['Warren demo', 'bold'],
-        [`  ${count(rate)} messages a second, ${tally.queues} queues, ${urls.length} nodes; Ctrl-C ends it`, 'dim'],
+        [
+          `  ${counted(rate, 'message')} per second, ${counted(tally.queues, 'queue')}, ${counted(urls.length, 'node')}; Ctrl-C to stop`,
+          'dim',
+        ],
       ],
       this.#clientLine('producer', producer),
       this.#clientLine('consumer', consumer),
@@ -129,7 +136,7 @@ export class DemoScreen {
     const where: Piece = node.isConnected
       ? [this.#nameOf(node.url), 'plain']
       : [`trying ${this.#nameOf(node.url)}`, 'yellow'];
-    return [[name.padEnd(marginLeft), 'dim'], where, [`  reconnected ${count(reconnects)} times`, 'dim']];
+    return [[name.padEnd(marginLeft), 'dim'], where, [`  reconnected ${counted(reconnects, 'time')}`, 'dim']];
   }
 
   #counters(now: number): Line {

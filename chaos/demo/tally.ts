@@ -55,7 +55,7 @@ export class Tally {
   confirm(message: number, now: number): void {
     const queue = this.queueOf(message);
     const waited = this.#waitOf(queue, now);
-    if (!this.#waiting[queue]!.delete(message)) throw new Error(`message ${message} was confirmed before`);
+    if (!this.#waiting[queue]!.delete(message)) throw new Error(`message ${message} was already confirmed`);
     this.#confirmedAt[queue] = now;
     this.confirmed++;
     if (!this.#isReceived(message)) this.#awaited.set(message, now);

@@ -69,7 +69,7 @@ function verdict(report: ChaosReport): string {
   if (sums.goals > 0) tiles.push(['stall goals met', `${sums.goalsMet} of ${sums.goals}`, false]);
   const tile = ([name, value, isBad]: [string, string, boolean]) =>
     `<div${isBad ? ' class="bad"' : ''}><dt>${name}</dt><dd>${value}</dd></div>`;
-  const what = `${counted(ran, 'scenario')} in ${duration(sums.seconds * 1000)}. Target: ${target}. Begun ${moment(startedAt)}.`;
+  const what = `${counted(ran, 'scenario')} in ${duration(sums.seconds * 1000)}. Target: ${target}. Started ${moment(startedAt)}.`;
   return [
     `<header class="card verdict ${outcome}">`,
     '<div class="kicker">Warren chaos report</div>',
@@ -77,7 +77,7 @@ function verdict(report: ChaosReport): string {
     `<p class="soft">${escaped(what)}</p>`,
     ...(report.leftOut.length === 0
       ? []
-      : [`<p class="soft">Not run for lack of time: ${escaped(report.leftOut.join(', '))}.</p>`]),
+      : [`<p class="soft">Not run, because --duration was too short: ${escaped(report.leftOut.join(', '))}.</p>`]),
     `<dl class="tiles">${tiles.map(tile).join('')}</dl>`,
     '</header>',
   ].join('\n');
@@ -102,7 +102,7 @@ function overview(scenarios: readonly ScenarioReport[]): string {
     ...scenarios.map(overviewRow),
     '</tbody>',
     '</table></div>',
-    '<p class="soft">A stall is a time in which clients of healthy nodes waited for confirms and got none.</p>',
+    '<p class="soft">A stall is a period in which clients of healthy nodes were waiting for publisher confirms and received none.</p>',
     '</section>',
   ].join('\n');
 }
@@ -158,11 +158,11 @@ function reproduction(report: ChaosReport): string {
     '<h2>How to reproduce</h2>',
     '<h3>Seed, command, versions</h3>',
     `<dl class="facts">${facts.map(([name, value]) => `<dt>${name}</dt><dd>${value}</dd>`).join('')}</dl>`,
-    '<h3>How it was judged</h3>',
-    '<p>Clients recorded every publish, confirm, delivery and acknowledgement. After the last fault every queue was emptied through every',
-    'node. Every confirmed message must have been delivered, unchanged, in order, and only once unless it was flagged as redelivered. No',
-    'settled message may be delivered again, and all nodes must report the same remaining messages. A publish without an answer may have been',
-    'stored or not: both are correct.</p>',
+    '<h3>How the run was checked</h3>',
+    '<p>Clients recorded every publish, confirm, delivery and acknowledgement. After the last fault, every queue was drained through every',
+    'node. Every confirmed message must be delivered unchanged, in order, and only once unless it is flagged as redelivered. A settled',
+    'message must not be delivered again, and all nodes must report the same remaining messages. If a publish got no response, the broker',
+    'may either store or drop the message.</p>',
     '</section>',
   ].join('\n');
 }
@@ -201,7 +201,7 @@ function balanceOf({ balance }: ScenarioReport): string {
     ['unaccounted', unaccounted],
   ] as const;
   return [
-    '<h3>Message balance, counted by the cluster since its start</h3>',
+    '<h3>Message accounting, as reported by the cluster since it started</h3>',
     `<dl class="facts">${rows.map(([name, messages]) => `<dt>${escaped(name.replaceAll('_', ' '))}</dt><dd>${count(messages)}</dd>`).join('')}</dl>`,
   ].join('\n');
 }
@@ -261,8 +261,8 @@ function latencyRow(name: string, latencies: Latencies | null): string {
 function countFacts(counts: Counts): string[] {
   const { published, confirmed, refused, unknown, returned, delivered, deliveries, redelivered, afterAck } = counts;
   const answers = [`${count(confirmed)} confirmed`];
-  if (refused > 0) answers.push(`${count(refused)} refused`);
-  if (unknown > 0) answers.push(`${count(unknown)} without an answer`);
+  if (refused > 0) answers.push(`${count(refused)} rejected`);
+  if (unknown > 0) answers.push(`${count(unknown)} without a response`);
   if (returned > 0) answers.push(`${count(returned)} returned`);
   const further = [`${count(redelivered)} flagged as redelivered`];
   if (afterAck > 0) further.push(`${count(afterAck)} after an acknowledgement that was lost in transit`);
@@ -285,7 +285,7 @@ function faultTable(spans: readonly FaultSpan[]): string {
     return `<tr><td>${escaped(faultLabel(name, nodes))}</td>${cells.map(number).join('')}</tr>`;
   });
   const heads =
-    '<th>Fault</th><th class="number">At</th><th class="number">Lasted</th><th class="number">Longest stall</th>';
+    '<th>Fault</th><th class="number">Start</th><th class="number">Duration</th><th class="number">Longest stall</th>';
   const more =
     spans.length > spansShownMax
       ? `<p class="soft">${count(spans.length - spansShownMax)} more in report.json.</p>`

@@ -44,8 +44,8 @@ function testcase(scenario: ScenarioReport): string[] {
     ['seed', String(seed)],
     ['longest stall ms', String(Math.round(longestStallMilliseconds))],
   ];
-  if (wait !== null) about.push(['waiting for a processor ms', String(Math.round(wait))]);
-  if (stolen !== null) about.push(['processor time taken by the host ms', String(Math.round(stolen))]);
+  if (wait !== null) about.push(['CPU wait ms', String(Math.round(wait))]);
+  if (stolen !== null) about.push(['CPU steal time ms', String(Math.round(stolen))]);
   if (pause !== null) about.push(['machine paused ms', String(Math.round(pause))]);
   if (sync !== null) about.push(['sync of 512 bytes ms', String(Math.round(sync))]);
   if (stallMillisecondsMax !== null) about.push(['stall goal ms', String(stallMillisecondsMax)]);

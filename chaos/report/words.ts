@@ -62,18 +62,19 @@ export function machinesPartOf(part: MachinesPart): string {
   } = part;
   const isNotable = (time: number | null): time is number => time !== null && time >= waitMillisecondsMin;
   return [
-    ...(isNotable(wait) ? [`${duration(wait)} waiting for a processor`] : []),
-    ...(isNotable(stolen) ? [`${duration(stolen)} of processor time taken by the machine's host`] : []),
+    ...(isNotable(wait) ? [`${duration(wait)} waiting for a CPU`] : []),
+    ...(isNotable(stolen) ? [`${duration(stolen)} of CPU steal time`] : []),
     ...(isNotable(pause) ? [`${duration(pause)} with the whole machine paused`] : []),
-    ...(isNotable(sync) ? [`${duration(sync)} for a sync of 512 bytes`] : []),
+    ...(isNotable(sync) ? [`${duration(sync)} to sync 512 bytes to disk`] : []),
   ].join(', ');
 }
 
 export const pushWords = ({ confirmed, taken, dead, repeats }: PushCounts): string =>
-  `${count(confirmed)} confirmed, ${count(taken)} taken, ${counted(dead, 'dead letter')}, ${counted(repeats, 'repeat')}`;
+  `${count(confirmed)} confirmed, ${count(taken)} delivered, ${counted(dead, 'dead letter')}, ${counted(repeats, 'duplicate')}`;
 
 export const snsWords = ({ answered, unanswered, unansweredStored, copies, address }: SnsCounts): string =>
-  `${count(answered)} answered, ${count(unanswered)} unanswered (${count(unansweredStored)} stored), ${count(copies)} copies; by HTTP ${pushWords(address)}`;
+  `${count(answered)} confirmed, ${count(unanswered)} unconfirmed (${count(unansweredStored)} stored), ` +
+  `${count(copies)} copies in queues; over HTTP: ${pushWords(address)}`;
 
 export const outcomeWords: Readonly<Record<Outcome, string>> = {
   pass: 'passed',
@@ -84,29 +85,29 @@ export const outcomeWords: Readonly<Record<Outcome, string>> = {
 
 /** What each kind of violation means for the broker's users. */
 export const violationWords: Readonly<Record<Violation['kind'], string>> = {
-  lost: 'A message was confirmed to its publisher and never delivered.',
+  lost: 'A message was confirmed to its publisher but never delivered.',
   phantom: 'A consumer received a message that no client had sent, or that was not in the queue.',
-  corrupt: 'The body of a delivered message differs from the published one.',
-  duplicate: 'A message was delivered as new more often than it was published.',
-  uncommitted: 'A message was delivered though its transaction was rolled back, refused or never committed.',
-  torn: 'A transaction happened only in part.',
+  corrupt: 'A delivered message had a different body than the published message.',
+  duplicate: 'A message was delivered without the redelivered flag more times than it was published.',
+  uncommitted: 'A message was delivered although its transaction was rolled back, rejected or never committed.',
+  torn: 'A transaction was only partially applied.',
   flag: 'A message was delivered again without the redelivered flag.',
-  'two holders': 'A message was delivered to a consumer while another consumer held it.',
+  'two holders': 'A message was delivered to a consumer while it was still unacknowledged at another consumer.',
   back: 'A message was delivered after it had been settled, purged or deleted.',
-  early: 'A message was delivered before its time.',
+  early: 'A message was delivered before its scheduled delivery time.',
   order: 'Messages left their queue in a different order than they entered it.',
   unroutable:
-    'A message was returned as unroutable though its queue existed, or delivered though it had been returned.',
-  unreturned: 'A mandatory message was confirmed without a return though no queue matched.',
+    'A message was returned as unroutable although its queue existed, or was delivered although it had been returned.',
+  unreturned: 'A mandatory message matched no queue, but was confirmed without being returned.',
   'late return': 'A message was returned after it had been confirmed.',
   existence: 'The broker reported an existing queue as missing, or a missing queue as existing.',
   hidden: 'The broker reported a queue as empty while a message was in it.',
   purge: 'A purge removed more messages than it reported.',
-  overcounted: 'More deliveries counted as failed than the consumers can have had.',
-  unanswered: 'A request got no answer though its connection stayed open.',
+  overcounted: 'The broker counted more failed deliveries than the consumers could have caused.',
+  unanswered: 'A request got no response although its connection stayed open.',
   leftover: 'The broker still counted messages in a queue after every message had been consumed.',
   divergent: 'Two nodes reported different message counts for the same queue.',
-  nonsense: 'The broker broke the protocol.',
+  nonsense: 'The broker violated the protocol.',
 };
 
 /** The first sentence of a report. */
@@ -116,7 +117,7 @@ export function headline({ outcome, scenarios }: ChaosReport): string {
     const broken = scenarios.reduce((sum, { violations }) => sum + violations, 0);
     return `Failed: ${counted(broken, 'violation')} of the broker's guarantees`;
   }
-  if (outcome === 'inconclusive') return 'Inconclusive: some scenarios could not be judged';
+  if (outcome === 'inconclusive') return 'Inconclusive: some scenarios could not be checked';
   return 'No scenario was run';
 }
 
@@ -176,4 +177,4 @@ export function faultLabel(name: string, nodes: readonly number[]): string {
 }
 
 export const remoteWords = ({ arrived, repeats, kills }: RemoteCounts): string =>
-  `${count(arrived)} arrived, ${counted(repeats, 'repeat')}, ${counted(kills, 'kill')}`;
+  `${count(arrived)} arrived, ${counted(repeats, 'duplicate')}, ${counted(kills, 'kill')}`;

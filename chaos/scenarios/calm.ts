@@ -4,7 +4,7 @@ import type { Scenario } from '../types.ts';
 
 export const calm: Scenario = {
   name: 'calm',
-  says: 'no faults: the baseline of this machine',
+  says: 'no faults; measures the baseline of this machine',
   needs: [],
   nodesMin: 1,
   stallMillisecondsMax: null,

@@ -61,13 +61,13 @@ function cutOneDirection(stage: Stage, node: number): Fault {
 const partitions: readonly Scenario[] = [
   partition(
     'partition-leader',
-    'the node that leads most is cut off from the others',
+    'the node that leads the most Raft groups is cut off from the other nodes',
     async (stage) => isolate(stage, [await stage.target.leader()]),
     { stallMillisecondsMax: goals.leaderSilent },
   ),
   partition(
     'partition-one',
-    'a node that leads none of the queues is cut off from the others',
+    'a node that leads none of the queues is cut off from the other nodes',
     (stage) => isolate(stage, [stage.follower]),
     toFollower,
   ),
@@ -75,12 +75,12 @@ const partitions: readonly Scenario[] = [
     const { left, right } = halves(stage, false);
     return links(stage, 'halves', left, bothWays(left, right), cut);
   }),
-  partition('partition-ring', 'each node reaches only some of the others, and no two reach the same ones', ring),
+  partition('partition-ring', 'each node can reach only some of the other nodes, and each sees a different set', ring),
   partition('partition-bridge', 'two groups of nodes are connected only through one node', (stage) => {
     const { left, right } = halves(stage, true);
     return links(stage, 'bridge', [...left, ...right], bothWays(left, right), cut);
   }),
-  partition('one-way', 'a node receives from the others but cannot send to them, or the reverse', async (stage) =>
+  partition('one-way', 'a node can receive from the other nodes but not send to them, or the reverse', async (stage) =>
     cutOneDirection(stage, stage.random(2) === 0 ? await stage.target.leader() : stage.pick(stage.nodes, 1)[0]!),
   ),
 ];
@@ -116,7 +116,7 @@ const breakingFault = (stage: Stage): LinkFault => {
 const qualities: readonly Scenario[] = [
   partition(
     'slow-link',
-    'the links of a node that leads none of the queues have a high and varying latency',
+    'the links of a node that leads none of the queues have high, varying latency',
     (stage) => {
       const milliseconds = 20 + stage.random(200);
       return linksOf(stage, `${milliseconds} ms latency`, stage.follower, {
@@ -129,22 +129,24 @@ const qualities: readonly Scenario[] = [
   ),
   partition(
     'narrow-link',
-    'the links of a node that leads none of the queues have little bandwidth',
+    'the links of a node that leads none of the queues have low bandwidth',
     (stage) => {
       const kilobytesPerSecond = 20 + stage.random(400);
       return linksOf(stage, `${kilobytesPerSecond} KB/s`, stage.follower, { kind: 'bandwidth', kilobytesPerSecond });
     },
     toFollower,
   ),
-  partition('sliced-packets', 'everything between nodes arrives in small pieces', (stage) =>
+  partition('sliced-packets', 'all traffic between nodes is split into small packets', (stage) =>
     links(stage, 'sliced', [], oneWay(stage.nodes, stage.nodes), {
       kind: 'slicer',
       bytes: 64 + stage.random(900),
       microseconds: stage.random(200),
     }),
   ),
-  partition('broken-connections', 'connections between nodes are reset, or end after a number of bytes', (stage) =>
-    links(stage, 'broken connections', [], oneWay(stage.nodes, stage.nodes), breakingFault(stage)),
+  partition(
+    'broken-connections',
+    'connections between nodes are reset, or are closed after a number of bytes',
+    (stage) => links(stage, 'broken connections', [], oneWay(stage.nodes, stage.nodes), breakingFault(stage)),
   ),
 ];
 
@@ -153,22 +155,22 @@ const ofClients = { needs: ['clientLinks'], nodesMin: 1 } as const;
 const clients: readonly Scenario[] = [
   partition(
     'client-cut',
-    'bytes between a node and its clients are lost, in one direction',
+    'traffic between a node and its clients is dropped in one direction',
     (stage) => clientLink(stage, 'clients cut off', anyNode(stage), stage.random(2) === 0, cut),
     ofClients,
   ),
   partition(
     'client-broken',
-    'connections of clients are reset, end after a number of bytes, or are refused',
+    'client connections are reset, closed after a number of bytes, or refused',
     (stage) => {
       const fault: LinkFault = stage.random(4) === 0 ? { kind: 'refused' } : breakingFault(stage);
-      return clientLink(stage, 'clients broken off', anyNode(stage), stage.random(2) === 0, fault);
+      return clientLink(stage, 'clients disconnected', anyNode(stage), stage.random(2) === 0, fault);
     },
     ofClients,
   ),
   partition(
     'client-slow',
-    'links of clients have a high latency, little bandwidth, or split everything into small pieces',
+    'client connections have high latency or low bandwidth, or their traffic is split into small packets',
     (stage) => {
       const kinds: readonly LinkFault[] = [
         { kind: 'latency', milliseconds: 10 + stage.random(300), jitter: 10 },
@@ -183,7 +185,7 @@ const clients: readonly Scenario[] = [
 
 const reconnectStorm: Scenario = {
   name: 'reconnect-storm',
-  says: 'all clients lose their connections at once and reconnect',
+  says: 'all clients lose their connections at the same time and reconnect',
   needs: [],
   nodesMin: 1,
   stallMillisecondsMax: null,

@@ -29,24 +29,32 @@ const diskScenario = (
 };
 
 const disks: readonly Scenario[] = [
-  diskScenario('disk-full', 'a disk is full: publishers wait, or its node ends; no confirmed message is lost', () => ({
-    kind: 'full',
-  })),
+  diskScenario(
+    'disk-full',
+    'a disk is full: publishers are blocked or the node exits, and no confirmed message may be lost',
+    () => ({
+      kind: 'full',
+    }),
+  ),
   diskScenario(
     'slow-disk',
-    'every sync of a node that leads none of the queues takes up to half a second longer',
+    'every disk sync takes up to half a second longer on a node that leads none of the queues',
     (stage) => ({ kind: 'slow', milliseconds: 20 + stage.random(480) }),
     toFollower,
   ),
-  diskScenario('failing-disk', 'a sync fails: the node must end without confirming anything, and restart', () => ({
-    kind: 'failing',
-  })),
-  diskScenario('hanging-disk', 'no write of a node completes: other nodes must take over its groups', () => ({
+  diskScenario(
+    'failing-disk',
+    'a disk sync fails: the node must exit without confirming the write, and then restart',
+    () => ({
+      kind: 'failing',
+    }),
+  ),
+  diskScenario('hanging-disk', 'all disk writes on one node hang: other nodes must take over its Raft groups', () => ({
     kind: 'hanging',
   })),
 ];
 
-const clockJumps = scenarioOf('clock-jumps', 'the wall clock of a node jumps ahead or back by seconds to hours', {
+const clockJumps = scenarioOf('clock-jumps', 'the wall clock of a node jumps forward or backward by seconds to hours', {
   needs: ['clock'],
   least: 1000,
   most: 10_000,
@@ -88,7 +96,7 @@ const spreadMillisecondsMax = 60_000;
 
 const zoneLost = scenarioOf(
   'zone-lost',
-  'kill -9 of all nodes of a zone at once, of six nodes in three zones',
+  'kill -9 of all nodes in one zone, in a cluster of six nodes in three zones',
   {
     needs: ['processes', 'zones'],
     least: 1500,
@@ -100,7 +108,7 @@ const zoneLost = scenarioOf(
 
 const growAndShrink: Scenario = {
   name: 'grow-and-shrink',
-  says: 'nodes join and leave at the same time, so that shards are made, moved and removed, while another node dies',
+  says: 'nodes join and leave concurrently while another node is killed, so that shards are created, moved and removed',
   needs: ['processes', 'membership'],
   nodesMin: 3,
   stallMillisecondsMax: null,

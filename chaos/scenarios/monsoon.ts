@@ -49,7 +49,7 @@ const kinds: readonly Kind[] = [
   {
     needs: 'links',
     create: (stage, node) =>
-      linksOf(stage, 'late links', node, { kind: 'latency', milliseconds: 10 + stage.random(150), jitter: 10 }),
+      linksOf(stage, 'link latency', node, { kind: 'latency', milliseconds: 10 + stage.random(150), jitter: 10 }),
   },
   {
     needs: 'links',
@@ -74,7 +74,7 @@ const deathEvery = 4;
 
 export const monsoon: Scenario = {
   name: 'monsoon',
-  says: 'all kinds of faults at once: kills, pauses, cuts, bad links, bad disks, wrong clocks, mass reconnects',
+  says: 'all kinds of faults combined: kills, pauses, partitions, bad links, bad disks, clock jumps and mass reconnects',
   needs: [],
   nodesMin: 1,
   stallMillisecondsMax: null,

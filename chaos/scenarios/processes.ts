@@ -25,7 +25,7 @@ const killOne = scenarioOf(
 
 const killLeader: Scenario = {
   name: 'kill-leader',
-  says: 'kill -9 of the node that leads most groups, of another one each time',
+  says: 'kill -9 of the node that leads the most Raft groups, a different node each time',
   needs: ['processes'],
   nodesMin: 3,
   stallMillisecondsMax: goals.leaderKilled,
@@ -50,29 +50,31 @@ const killSeveral = (name: string, says: string, count: (stage: Stage) => number
 const killMinority = killSeveral('kill-minority', 'kill -9 of a minority of the nodes', minorityOf);
 const killMajority = killSeveral(
   'kill-majority',
-  'kill -9 of a majority: nothing may be confirmed until it is back',
+  'kill -9 of a majority of the nodes: nothing may be confirmed until a quorum is back',
   (stage) => minorityOf(stage) + 1,
 );
 
-const killAll = killSeveral('kill-all', 'kill -9 of all nodes at once', (stage) => stage.nodes.length, { nodesMin: 1 });
+const killAll = killSeveral('kill-all', 'kill -9 of all nodes at the same time', (stage) => stage.nodes.length, {
+  nodesMin: 1,
+});
 
 const pauses = { needs: ['pause'], least: 1000, most: 60_000 } as const;
 const pauseOne = scenarioOf(
   'pause',
-  'SIGSTOP for 1 to 60 s of a node that leads none of the queues',
+  'a node that leads none of the queues is paused (SIGSTOP) for 1 to 60 s',
   { ...pauses, next: (stage) => pause(stage, [stage.follower]) },
   toFollower,
 );
 const pauseLeader = scenarioOf(
   'pause-leader',
-  'SIGSTOP for 1 to 60 s of the node that leads most groups; it must not do harm when it resumes',
+  'the node that leads the most Raft groups is paused (SIGSTOP) for 1 to 60 s, and must not violate a guarantee when it resumes',
   { ...pauses, next: async (stage) => pause(stage, [await stage.target.leader()]) },
   { stallMillisecondsMax: goals.leaderSilent },
 );
 
 const rollingRestart: Scenario = {
   name: 'rolling-restart',
-  says: 'a clean stop and start of one node after another, as an upgrade does',
+  says: 'the nodes are stopped cleanly and restarted one at a time, as in an upgrade',
   needs: ['processes'],
   nodesMin: 3,
   stallMillisecondsMax: null,
@@ -87,7 +89,7 @@ const rollingRestart: Scenario = {
 /** The leader is paused and another node dies; they recover in either order, while a third node may die. */
 const killAndPause: Scenario = {
   name: 'kill-and-pause',
-  says: 'a node is paused, another killed, and they recover in any order',
+  says: 'one node is paused and another is killed, and they recover in random order',
   needs: ['processes', 'pause'],
   nodesMin: 3,
   stallMillisecondsMax: null,

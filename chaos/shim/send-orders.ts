@@ -38,8 +38,7 @@ export function sendOrders(child: ChildProcess, orders: Orders, milliseconds: nu
       if (kind === 'chaos orders applied' && number === message.number) finish(null);
     };
     const timer = setTimeout(
-      () =>
-        finish(new Error(`process ${child.pid} does not answer the orders for its faults after ${milliseconds} ms`)),
+      () => finish(new Error(`process ${child.pid} did not acknowledge its fault settings within ${milliseconds} ms`)),
       milliseconds,
     );
     child.on('message', onMessage);

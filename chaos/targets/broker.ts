@@ -17,7 +17,7 @@ export async function brokerAt(url: string): Promise<string> {
 /** Returns the answer of the first broker that answers. */
 export async function firstBroker(urls: readonly string[]): Promise<string> {
   const brokers = await Promise.all(urls.map((url) => brokerAt(url).catch(() => null)));
-  return brokers.find((broker) => broker !== null) ?? 'did not answer';
+  return brokers.find((broker) => broker !== null) ?? 'no response';
 }
 
 /** Resolves with null, or with the error of the last attempt before the deadline (by `performance.now`). */

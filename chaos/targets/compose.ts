@@ -33,10 +33,12 @@ export async function openComposeTarget(): Promise<Target> {
     if (published === null) break;
     https.push(`http://${published}`);
   }
-  if (https.length === 0) throw new Error(`the docker compose project does not run: ${howToStart}`);
+  if (https.length === 0) throw new Error(`the docker compose project is not running: ${howToStart}`);
   const api = await publishedAt(compose, 'toxiproxy', toxiproxyPortInside);
   if (api === null)
-    throw new Error(`the docker compose project runs without its profile "chaos", so without Toxiproxy: ${howToStart}`);
+    throw new Error(
+      `the docker compose project is running without the "chaos" profile, so it has no Toxiproxy: ${howToStart}`,
+    );
   const toxiproxy = await openToxiproxy({ use: `http://${api}` });
   const target = new ComposeTarget(compose, https, toxiproxy);
   try {
@@ -101,7 +103,7 @@ class ComposeTarget implements Target {
       toxiproxy: `${this.#toxiproxy.version}, a service${
         this.abilities.has('links')
           ? ''
-          : `; the nodes do not connect to one another through it, so links between them get no faults: ${howToStart}`
+          : `; the nodes do not connect to one another through Toxiproxy, so no faults are injected between them: ${howToStart}`
       }`,
     };
   }
@@ -109,7 +111,7 @@ class ComposeTarget implements Target {
   async leader(except = 0): Promise<number> {
     const https = this.#https.filter((_, i) => this.#serves(i + 1) && i + 1 !== except);
     const leader = busiestLeader(await askViews(https), except);
-    if (leader === 0) throw new Error('no node knows of a leader');
+    if (leader === 0) throw new Error('no node reports a leader');
     return leader;
   }
 

@@ -180,7 +180,7 @@ class LocalTarget implements Target {
     if (!member.isWanted || isExcused(member)) return;
     member.isWanted = false;
     const { name, lastExit } = member.node;
-    this.#crashes.push(`${name} ended by itself (${lastExit}):\n${member.node.output(10)}`);
+    this.#crashes.push(`${name} exited unexpectedly (${lastExit}):\n${member.node.output(10)}`);
   }
 
   async close(): Promise<void> {
@@ -211,7 +211,7 @@ class LocalTarget implements Target {
   async leader(except = 0): Promise<number> {
     const views = await askViews(this.#reachable(except).map(({ node }) => node.http));
     const leader = busiestLeader(views, except);
-    if (leader === 0) throw new Error('no node knows of a leader');
+    if (leader === 0) throw new Error('no node reports a leader');
     return leader;
   }
 
@@ -264,7 +264,7 @@ class LocalTarget implements Target {
 
   async start(node: number): Promise<void> {
     const member = this.#member(node);
-    if (member.hasLeft) throw new Error(`${member.node.name} has left the cluster for good`);
+    if (member.hasLeft) throw new Error(`${member.node.name} has permanently left the cluster`);
     member.isWanted = true;
     if (!member.node.isRunning) this.#startNode(member.node);
   }
@@ -294,7 +294,7 @@ class LocalTarget implements Target {
   }
 
   async clientLink(node: number, toNode: boolean, fault: LinkFault | null): Promise<void> {
-    if (!this.nodes.some(({ number }) => number === node)) throw new Error(`no client knows node ${node}`);
+    if (!this.nodes.some(({ number }) => number === node)) throw new Error(`no client connects to node ${node}`);
     const direction = toNode ? 'upstream' : 'downstream';
     await this.#links.set(clientName(node), fault, direction);
     for (const door of optionalDoors)
@@ -365,10 +365,12 @@ class LocalTarget implements Target {
     await Promise.all(others.map((other) => this.#sendOrders(other)));
     await this.start(number);
     await this.#until(`${node.name} is not a member`, joinMillisecondsMax, async () => {
-      if (!member.isWanted) throw new Error(this.#crashes.splice(0).join('\n') || `${node.name} was ended`);
+      if (!member.isWanted) throw new Error(this.#crashes.splice(0).join('\n') || `${node.name} was stopped`);
       const found = await this.#find(node.name, number);
       if (found !== undefined && found.node !== number)
-        throw new Error(`${node.name} was given number ${found.node}, and its proxies are those of ${number}`);
+        throw new Error(
+          `${node.name} was assigned number ${found.node}, but its proxies were set up for number ${number}`,
+        );
       return found?.state === 'member';
     });
     return number;
@@ -377,7 +379,7 @@ class LocalTarget implements Target {
   async leave(node: number): Promise<void> {
     const member = this.#member(node);
     const { name } = member.node;
-    let refusal = 'no node can be asked';
+    let refusal = 'no node is reachable';
     // The node may end before the answer arrives.
     const wasWanted = member.isWanted;
     member.isWanted = false;
@@ -405,7 +407,7 @@ class LocalTarget implements Target {
 
   async zones(milliseconds: number): Promise<readonly (readonly number[])[]> {
     const numbers = this.#present().map(({ node }) => node.number);
-    await this.#until('a zone may not be lost', milliseconds, async () => {
+    await this.#until('the cluster still cannot tolerate the loss of a zone', milliseconds, async () => {
       const views = await askViews(this.#reachable(0).map(({ node }) => node.http));
       return views.length > 0 && views.every(({ nodes, zones }) => isEachInZone(nodes) && zones.losses.length === 0);
     });

@@ -37,5 +37,5 @@ export const thisMachine = (): { readonly node: string; readonly platform: strin
 
 /** Rejects with the error for a missing ability. */
 export async function missing(target: string, ability: Ability): Promise<never> {
-  throw new Error(`${target} has no ability "${ability}"`);
+  throw new Error(`${target} does not support the ability "${ability}"`);
 }

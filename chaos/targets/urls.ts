@@ -14,7 +14,7 @@ const host = '127.0.0.1';
 const ports: Readonly<Record<string, number>> = { 'amqp:': 5672, 'amqps:': 5671 };
 
 export async function openUrlsTarget(urls: readonly string[], options: TargetOptions = {}): Promise<Target> {
-  if (urls.length === 0) throw new Error('no AMQP URL is given');
+  if (urls.length === 0) throw new Error('no AMQP URL was specified');
   const parsed = urls.map(parseUrl);
   if (parsed.some(({ protocol }) => protocol === 'amqps:')) return new UrlsTarget(parsed, parsed, null, null);
   const toxiproxy = await openToxiproxy({ use: options.toxiproxy ?? null });
@@ -58,7 +58,7 @@ class UrlsTarget implements Target {
       ...thisMachine(),
       toxiproxy:
         this.#toxiproxy === null
-          ? 'none: TLS connections cannot use a proxy, so no link gets faults'
+          ? 'none: TLS connections cannot use a proxy, so no network faults are injected'
           : `${this.#toxiproxy.version} (${this.#toxiproxy.kind})`,
     };
   }
@@ -75,7 +75,7 @@ class UrlsTarget implements Target {
     const deadline = performance.now() + milliseconds;
     const answers = await Promise.all(this.nodes.map(({ url }) => untilAnswered(url, deadline)));
     const reasons = this.nodes.flatMap(({ name }, i) => (answers[i] === null ? [] : [`${name}: ${answers[i]}`]));
-    if (reasons.length > 0) throw new Error(`no answer after ${milliseconds / 1000} s: ${reasons.join('; ')}`);
+    if (reasons.length > 0) throw new Error(`no response after ${milliseconds / 1000} s: ${reasons.join('; ')}`);
   }
 
   async heal(): Promise<void> {
@@ -119,6 +119,6 @@ const addressOf = (url: URL): string => `${url.hostname}:${url.port || ports[url
 function parseUrl(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || !(url.protocol in ports) || url.hostname === '')
-    throw new Error(`"${text}" is no AMQP URL: amqp://user:password@host:port/vhost`);
+    throw new Error(`"${text}" is not an AMQP URL: expected amqp://user:password@host:port/vhost`);
   return url;
 }

@@ -50,7 +50,7 @@ export class Links {
    * Creates a link to `upstream`, which is host:port. Port 0: a free one. Resolves with the address where it listens. Replaces a proxy of that name.
    */
   async add(name: string, listenHost: string, listenPort: number, upstream: string): Promise<Address> {
-    if (this.#links.has(name)) throw new Error(`there is a link ${name} already`);
+    if (this.#links.has(name)) throw new Error(`link ${name} already exists`);
     this.#addLink(name, false);
     try {
       const old = (await this.#api.getAll())[name];

@@ -16,7 +16,7 @@ const startMillisecondsMax = 10_000;
 /** Another program may take the port between the search and the start. */
 const attemptsMax = 3;
 
-if (!process.send) throw new Error('this program is started by others, with an IPC channel');
+if (!process.send) throw new Error('this program must be started by the chaos suite, with an IPC channel');
 let child: ChildProcess | null = null;
 const end = (code: number) => {
   child?.kill('SIGKILL');
@@ -55,7 +55,7 @@ async function startProgram(path: string): Promise<string> {
     }
     let ending: string | null = null;
     started.once('error', (error) => (ending = error.message));
-    started.once('exit', (code, signal) => (ending ??= `ended with ${signal ?? code}`));
+    started.once('exit', (code, signal) => (ending ??= `exited with ${signal ?? code}`));
     const deadline = performance.now() + startMillisecondsMax;
     while (ending === null && performance.now() < deadline) {
       if (await answers(url)) {
@@ -65,7 +65,7 @@ async function startProgram(path: string): Promise<string> {
       await sleep(20);
     }
     started.kill('SIGKILL');
-    if (attempt === attemptsMax) throw new Error(`${path}: ${ending ?? 'does not answer'}\n${output}`);
+    if (attempt === attemptsMax) throw new Error(`${path}: ${ending ?? 'no response'}\n${output}`);
   }
 }
 

@@ -73,7 +73,7 @@ async function openProcess(program: string | null): Promise<ToxiproxyHandle> {
 async function connectTo(url: string): Promise<{ api: Toxiproxy; version: string }> {
   const api = new Toxiproxy(url);
   try {
-    const answer = await within(answerMillisecondsMax, 'no answer', api.getVersion());
+    const answer = await within(answerMillisecondsMax, 'no response', api.getVersion());
     return { api, version: versionOf(answer) };
   } catch (error) {
     throw new Error(`no Toxiproxy server at ${url}: ${error instanceof Error ? error.message : error}`);
@@ -92,9 +92,9 @@ async function readyUrl(child: ChildProcess): Promise<string> {
       else reject(new Error(answer.error));
     });
     child.once('error', reject);
-    child.once('exit', (code, signal) => reject(new Error(`the Toxiproxy process ended with ${signal ?? code}`)));
+    child.once('exit', (code, signal) => reject(new Error(`the Toxiproxy process exited with ${signal ?? code}`)));
   });
-  return await within(startMillisecondsMax, 'the Toxiproxy process is not ready', message);
+  return await within(startMillisecondsMax, 'the Toxiproxy process was not ready', message);
 }
 
 async function end(child: ChildProcess): Promise<void> {

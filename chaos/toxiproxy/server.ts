@@ -214,11 +214,11 @@ function createToxic(proxy: ToxicProxy, text: string): Reply {
   if (!isObject(input)) return badBody('an object is expected');
   const { type = '', stream = 'downstream', toxicity = 1 } = input;
   if (typeof type !== 'string' || typeof stream !== 'string' || typeof toxicity !== 'number')
-    return badBody('type and stream must be texts, toxicity a number');
+    return badBody('type and stream must be strings, and toxicity must be a number');
   if (!directions.some((direction) => direction === stream.toLowerCase()))
     return fail(400, 'stream was invalid, can be either upstream or downstream');
   const name = input.name || `${type}_${stream}`;
-  if (typeof name !== 'string') return badBody('name must be a text');
+  if (typeof name !== 'string') return badBody('name must be a string');
   if (!Object.hasOwn(toxicAttributes, type)) return fail(400, 'invalid toxic type');
   if (proxy.toxics.some((toxic) => toxic.name === name)) return fail(409, 'toxic already exists');
   const names: readonly string[] = toxicAttributes[type as ToxicType];
@@ -275,7 +275,7 @@ function readProxy(value: unknown, defaults: ProxyInput): ProxyInput | string {
   if (!isObject(value)) return 'an object is expected';
   const { name, listen, upstream, enabled } = { ...defaults, ...value };
   if (typeof name !== 'string' || typeof listen !== 'string' || typeof upstream !== 'string')
-    return 'name, listen and upstream must be texts';
+    return 'name, listen and upstream must be strings';
   if (typeof enabled !== 'boolean') return 'enabled must be true or false';
   return { name, listen, upstream, enabled };
 }

@@ -63,7 +63,7 @@ describe('beside a cluster', () => {
     interrupted.abort();
     expect(await running, text()).toBe(0);
     expect(text()).toMatch(/\nsent ([\d,]+), confirmed \1, received \1, lost 0\n/);
-    expect(text()).toMatch(/longest stall .*, [1-9]\d* reconnects/);
+    expect(text()).toMatch(/longest stall .*, [1-9]\d* reconnects?\b/);
     expect(text()).toMatch(/\nNothing was lost\.\n$/);
   }, 120_000);
 });
@@ -78,7 +78,7 @@ test('no broker: tells how to start one', async () => {
   expect(await runDemo(options, { out, signal: new AbortController().signal })).toBe(2);
   expect(text()).toMatch(
     new RegExp(
-      `^No broker answers:\n {2}127.0.0.1:${port}: .*ECONNREFUSED.*\nStart a cluster .*npm start.*--url amqp://.*\n$`,
+      `^No broker responded:\n {2}127.0.0.1:${port}: .*ECONNREFUSED.*\nStart a cluster .*npm start.*--url amqp://.*\n$`,
     ),
   );
 });
@@ -95,7 +95,9 @@ test('flags', () => {
   const flags = ['--url', 'amqp://a', '--url', 'amqps://b:1', '--rate', '20', '--seconds', '5', '--plain'];
   expect(parseDemoFlags(flags)).toEqual({ urls: ['amqp://a', 'amqps://b:1'], rate: 20, seconds: 5, plain: true });
   expect(parseDemoFlags(['-h'])).toBeNull();
-  expect(() => parseDemoFlags(['--url', 'http://a'])).toThrow('--url = "http://a": must be like amqp://');
+  expect(() => parseDemoFlags(['--url', 'http://a'])).toThrow(
+    '--url = "http://a": must be an AMQP URL such as amqp://',
+  );
   expect(() => parseDemoFlags(['--rate', '0'])).toThrow('--rate = "0": must be an integer from 1 to');
   expect(() => parseDemoFlags(['--fast'])).toThrow("Unknown option '--fast'");
 });
@@ -115,7 +117,7 @@ describe('tally', () => {
     expect([tally.sent, tally.confirmed, tally.awaitedCount, tally.unconfirmedCount]).toEqual([3, 2, 1, 1]);
     tally.receive(1);
     expect([tally.received, tally.awaitedCount]).toEqual([3, 0]);
-    expect(() => tally.confirm(0, 2)).toThrow('confirmed before');
+    expect(() => tally.confirm(0, 2)).toThrow('already confirmed');
   });
 
   test('a confirmed message that does not arrive is overdue after a while', () => {

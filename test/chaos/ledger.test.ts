@@ -87,7 +87,7 @@ test('an interrupted run is inconclusive, even if its last line is torn', async 
   writeFileSync(path, cut);
   const { events, isClosed, isTorn } = readContent(path);
   expect([events.at(-1)?.kind, isClosed, isTorn]).toEqual(['end', false, true]);
-  expect(judge(path)).toEqual({ code: 2, text: expect.stringMatching(/torn.*\n(.*\n)*inconclusive/) });
+  expect(judge(path)).toEqual({ code: 2, text: expect.stringMatching(/truncated.*\n(.*\n)*inconclusive/) });
   const undrained = fresh();
   await write(undrained, { drains: false });
   expect(judge(undrained).code).toBe(2);
@@ -104,8 +104,14 @@ test('a violation counts also in an interrupted run', async () => {
 });
 
 test.each([
-  ['{"kind":"outcome","at":1,"publish":0,"outcome":"confirmed"}', 'line 5 (outcome) belongs to no publish'],
-  ['{"kind":"outcome","at":1,"publish":900,"outcome":"confirmed"}', 'line 5 (outcome) belongs to no publish'],
+  [
+    '{"kind":"outcome","at":1,"publish":0,"outcome":"confirmed"}',
+    'line 5 (outcome) does not refer to an earlier publish event',
+  ],
+  [
+    '{"kind":"outcome","at":1,"publish":900,"outcome":"confirmed"}',
+    'line 5 (outcome) does not refer to an earlier publish event',
+  ],
   ['{"kind":"open","at":1,"channel":7,"node":1}', 'line 5 (open) has no channel'],
   [
     '{"kind":"publish","at":1,"id":"a","channel":"c","targets":null,"mandatory":true}',
@@ -113,10 +119,10 @@ test.each([
   ],
   ['{"kind":"calm"}', 'line 5 (calm) has no time'],
   ['{"kind":"toString","at":1}', 'line 5 has an unknown kind'],
-  ['[1]', 'line 5 is no JSON object'],
-  ['{"kind":"op', 'line 5 is no JSON object'],
+  ['[1]', 'line 5 is not a JSON object'],
+  ['{"kind":"op', 'line 5 is not a JSON object'],
   ['{"kind":"closed","events":99}', 'line 5 reports 99 events, but the file has 3'],
-  ['{"kind":"closed","events":3}', 'line 6 follows the last line'],
+  ['{"kind":"closed","events":3}', 'line 6 follows the closing line'],
 ])('the damaged line is named: %s', async (line, expected) => {
   const path = fresh();
   await write(path);
@@ -133,7 +139,7 @@ test('a file that is not a ledger is refused with a reason', () => {
   writeFileSync(path, '');
   expect(judge(path).text).toContain('is empty');
   appendFileSync(path, 'hello\n');
-  expect(judge(path).text).toContain('is not a ledger that this version can read');
+  expect(judge(path).text).toContain('is not a ledger, or has a format that this version cannot read');
 });
 
 test('many batches pass through in order', async () => {

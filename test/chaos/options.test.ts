@@ -73,8 +73,8 @@ test.each([
   [['--seed=1.5'], /--seed = "1.5"/],
   [['--nodes', '2'], /--nodes = "2": must be one of 1, 3, 5/],
   [['--rate', 'fast'], /--rate = "fast".*or full/],
-  [['--features', 'dedup'], /the ledger counts them/],
-  [['--features', 'magic'], /no such feature; it may be dlx, ttl, delay, priorities, streams/],
+  [['--features', 'dedup'], /the ledger only counts them/],
+  [['--features', 'magic'], /no such feature; the valid features are dlx, ttl, delay, priorities, streams/],
   [['--target', 'http://h'], /--target = "http:\/\/h": must be local, compose, or AMQP URLs/],
   [['--toxiproxy', 'any'], /--toxiproxy = "any"/],
   [['--judge', ''], /--judge/],
@@ -163,11 +163,11 @@ describe('the last lines', () => {
     expect(summaryOf(report, idle)).toContainEqual(`${inconclusive.name}: inconclusive: ${inconclusive.reason}`);
     const counts = { ...report.scenarios[0]!.counts!, confirmed: 32_414, delivered: 31_852 };
     expect(summaryOf({ ...report, scenarios: [{ ...inconclusive, counts }] }, idle)).toContain(
-      '562 confirmed messages were not checked: their queues were not emptied',
+      '562 confirmed messages were not checked, because their queues were not drained',
     );
     expect(summaryOf(report, idle).join('\n')).not.toContain('busy');
     expect(summaryOf(report, { load: 20, processors: 2 }).at(-1)).toMatch(
-      new RegExp(`^This machine is busy: load 20 on 2 processors\\..*--scenario .*${inconclusive.name}`),
+      new RegExp(`^This machine is busy: the load average is 20 on 2 CPUs\\..*--scenario .*${inconclusive.name}`),
     );
   });
 

@@ -105,14 +105,12 @@ describe('the wait for a processor', () => {
         pauseMilliseconds: pause,
         syncMilliseconds: sync,
       });
-    expect(resultOf(scenario(150))).toContain('longest stall 192 ms (goal 300 ms, 150 ms waiting for a processor)');
+    expect(resultOf(scenario(150))).toContain('longest stall 192 ms (goal 300 ms, 150 ms waiting for a CPU)');
     expect(resultOf(scenario(3))).toContain('longest stall 192 ms (goal 300 ms)');
     expect([machinesPartOf(scenario(null)), machinesPartOf(scenario(9, 9, 9, 9))]).toEqual(['', '']);
-    expect(machinesPartOf(scenario(38, 90))).toBe(
-      "38 ms waiting for a processor, 90 ms of processor time taken by the machine's host",
-    );
+    expect(machinesPartOf(scenario(38, 90))).toBe('38 ms waiting for a CPU, 90 ms of CPU steal time');
     expect(machinesPartOf(scenario(0, 0, 45, 140))).toBe(
-      '45 ms with the whole machine paused, 140 ms for a sync of 512 bytes',
+      '45 ms with the whole machine paused, 140 ms to sync 512 bytes to disk',
     );
   });
 });

@@ -81,7 +81,7 @@ describe('html', () => {
     expect(source).not.toMatch(/https?:|url\(|@import|@font-face/);
     expect(textOf(find(page, 'h1')[0]!)).toBe("Failed: 3 violations of the broker's guarantees");
     expect(textOf(page)).toContain('npm run chaos -- --scenario all --duration 600 --seed 42');
-    expect(textOf(page)).toContain('A message was confirmed to its publisher and never delivered.');
+    expect(textOf(page)).toContain('A message was confirmed to its publisher but never delivered.');
     expect(textOf(page)).toContain('run/p1/12 was confirmed and never delivered from q-b (event 913)');
   });
 

@@ -84,7 +84,10 @@ describe('the result of a scenario', () => {
 
   test('is a pass with a missed goal, unless goals are strict', () => {
     expect(conclude(endingOf({})).outcome).toBe('pass');
-    expect(conclude(endingOf({ strict: true }))).toMatchObject({ outcome: 'violation', reason: /the goal is 300 ms/ });
+    expect(conclude(endingOf({ strict: true }))).toMatchObject({
+      outcome: 'violation',
+      reason: /longer than the goal of 300 ms/,
+    });
     expect(conclude(endingOf({ strict: true, stallMillisecondsMax: null })).outcome).toBe('pass');
   });
 
@@ -134,7 +137,7 @@ test('a scenario that the target does not support is skipped with the reason, an
     { open: async () => target, observer: quietObserver, signal: new AbortController().signal },
   );
   expect(report.scenarios.map(({ outcome, reason }) => [outcome, reason])).toEqual([
-    ['skipped', 'needs 3 nodes, and there are 1'],
+    ['skipped', 'needs 3 nodes, but the target has 1'],
     ['skipped', 'needs pause, which the local target does not support here'],
   ]);
   expect(report.outcome).toBe('inconclusive');

@@ -93,11 +93,11 @@ describe('the docker compose target', { timeout: 60_000 }, () => {
   it('tells what to do when no container runs, or the profile is not active', async () => {
     toPorts({});
     await expect(open()).rejects.toThrow(
-      /does not run: start it with "docker compose --env-file chaos\/compose.env up/,
+      /is not running: start it with "docker compose --env-file chaos\/compose.env up/,
     );
     const { 'toxiproxy 8474': _, ...without } = published();
     toPorts(without);
-    await expect(open()).rejects.toThrow(/without its profile "chaos".*: start it with/);
+    await expect(open()).rejects.toThrow(/without the "chaos" profile.*: start it with/);
     const { [`toxiproxy ${listens.get('client-2')}`]: __, ...hidden } = published() as Record<string, string>;
     toPorts(hidden);
     await expect(open()).rejects.toThrow(/for clients of node 2, is not published/);
@@ -134,7 +134,7 @@ describe('the docker compose target', { timeout: 60_000 }, () => {
       'unpause node1',
       'start node2',
     ]);
-    await expect(found.join()).rejects.toThrow('has no ability "membership"');
+    await expect(found.join()).rejects.toThrow('does not support the ability "membership"');
   });
 
   it('applies faults to links through the existing proxies, and heals them at the end', async () => {
@@ -164,6 +164,6 @@ describe('the docker compose target', { timeout: 60_000 }, () => {
     peer = 'node2:25672';
     const found = await open();
     expect(found.abilities.has('links')).toBe(false);
-    await expect(found.link(1, 2, { kind: 'cut' })).rejects.toThrow('has no ability "links"');
+    await expect(found.link(1, 2, { kind: 'cut' })).rejects.toThrow('does not support the ability "links"');
   });
 });

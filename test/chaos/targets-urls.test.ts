@@ -50,14 +50,14 @@ describe('a list of AMQP URLs', { timeout: 60_000 }, () => {
     expect(await timed(target.nodes[0]!.url)).toBeGreaterThan(800);
     expect(await leastOf(3, () => timed(target.nodes[1]!.url))).toBeLessThan(800);
     await target.clientLink(2, true, { kind: 'refused' });
-    await expect(target.waitReady(0)).rejects.toThrow(/^no answer after 0 s: 127\.0\.0\.1:/);
+    await expect(target.waitReady(0)).rejects.toThrow(/^no response after 0 s: 127\.0\.0\.1:/);
     await target.heal();
     await target.waitReady(10_000);
   });
 
   it('refuses all other faults', async () => {
-    await expect(target.kill(1)).rejects.toThrow('a list of AMQP URLs has no ability "processes"');
-    await expect(target.link(1, 2, { kind: 'cut' })).rejects.toThrow('no ability "links"');
+    await expect(target.kill(1)).rejects.toThrow('a list of AMQP URLs does not support the ability "processes"');
+    await expect(target.link(1, 2, { kind: 'cut' })).rejects.toThrow('does not support the ability "links"');
     expect(target.isRunning(1)).toBe(true);
   });
 });
@@ -68,10 +68,10 @@ it('TLS URLs have no proxies, so no faults are possible', async () => {
   expect(target.abilities.size).toBe(0);
   expect(target.nodes.map(({ name }) => name)).toEqual(['127.0.0.1:5671', '127.0.0.1:1']);
   expect(target.nodes.map(({ url }) => url)).toEqual(urls);
-  await expect(target.clientLink(1, true, null)).rejects.toThrow('no ability "clientLinks"');
+  await expect(target.clientLink(1, true, null)).rejects.toThrow('does not support the ability "clientLinks"');
   await target.close();
 });
 
-it.each(['127.0.0.1:5672', 'http://127.0.0.1', 'amqp://'])('%s is no AMQP URL', async (text) => {
-  await expect(openTarget([text], { toxiproxy: 'embedded' })).rejects.toThrow(`"${text}" is no AMQP URL`);
+it.each(['127.0.0.1:5672', 'http://127.0.0.1', 'amqp://'])('%s is not an AMQP URL', async (text) => {
+  await expect(openTarget([text], { toxiproxy: 'embedded' })).rejects.toThrow(`"${text}" is not an AMQP URL`);
 });

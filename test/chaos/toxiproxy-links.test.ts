@@ -151,7 +151,7 @@ describe.each(servers.filter((server) => !server.isMissing))('links through $nam
     await handle.api.createProxy({ name: 'b', listen: '127.0.0.1:0', upstream: 'localhost:1' });
     const address = await links.add('b', '127.0.0.1', 0, 'localhost:2');
     expect(Object.keys(await handle.api.getAll()).sort()).toEqual(['a', 'b']);
-    await expect(links.add('b', '127.0.0.1', 0, 'localhost:2')).rejects.toThrow('there is a link b already');
+    await expect(links.add('b', '127.0.0.1', 0, 'localhost:2')).rejects.toThrow('link b already exists');
     await expect(links.add('c', '127.0.0.1', address.port, 'localhost:2')).rejects.toThrow();
     await expect(links.set('c', null, 'upstream')).rejects.toThrow('there is no link c');
   });
