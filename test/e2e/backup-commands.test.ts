@@ -105,7 +105,7 @@ test('a cluster that encrypts its disks is backed up plainly only on request', a
   const encrypted = await startSite({ nodes: 1, launchOf: () => ({ flags: [], environment }) });
   onTestFinished(() => encrypted.cluster.stop('SIGKILL'));
   const folder = newFolder();
-  expect((await warren(encrypted, `backup ${folder}`)).errors).toContain('this cluster encrypts its disks');
+  expect((await warren(encrypted, `backup ${folder}`)).errors).toContain('this cluster uses encryption at rest');
   expect(await succeed(encrypted, `backup ${folder} --plain`)).toMatchObject({ encrypted: false });
 });
 

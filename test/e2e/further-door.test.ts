@@ -63,5 +63,5 @@ it('warren doctor tries the ports of all doors', async () => {
   const usual = doorPorts(defaultSettings()).filter((one) => one.port !== 0 || one.launched !== undefined).length;
   await expect
     .poll(() => warren('doctor'))
-    .toContain(`all ${names.length * (usual + 1)} ports of the nodes can be reached`);
+    .toContain(`all ${names.length * (usual + 1)} ports of the nodes are reachable`);
 });

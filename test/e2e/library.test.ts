@@ -75,7 +75,7 @@ test('a named data folder stays after the stop, and `log` gets the output', asyn
 
 test.each([
   [{ settings: { 'log.levl': 'info' } }, 'did you mean log.level?'],
-  [{ settings: { 'amqp.port': 5672 } }, 'amqp.port is chosen for each node; use the options'],
+  [{ settings: { 'amqp.port': 5672 } }, 'amqp.port is set automatically for each node; use the options'],
   [{ node: 3 }, 'unknown option "node"'],
   [{ timeoutMilliseconds: 0 }, 'timeoutMilliseconds = 0: must be from 1'],
   [{ timeoutMilliseconds: 1 }, 'was not ready after 1 ms (timeoutMilliseconds)'],

@@ -83,7 +83,7 @@ describe('nodes that join and leave', { timeout: 90_000 }, () => {
     await until('n2 is back', () => isServing(2));
 
     expect(await ask('join', '--http', http(2))).toContain(`--cluster.join ${peer(1)},${peer(2)}`);
-    expect(await ask('leave', 'n2', '--force', '--http', http(1))).toContain('n2 leaves');
+    expect(await ask('leave', 'n2', '--force', '--http', http(1))).toContain('n2 is leaving the cluster');
     expect(await second.end).not.toBe(0);
     expect(second.output).toContain('has left the cluster for good');
     expect(await ask('--http', http(1))).not.toContain('n2');

@@ -121,7 +121,7 @@ test('readers are listed with what they have not acknowledged, also those that a
     .toMatch(/\nbilling +1 +1 .*not connected\n$/);
   await warren('queues declare plain');
   const refused = await warren('streams delete plain');
-  expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining("queue 'plain' is no stream")]);
+  expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining("queue 'plain' is not a stream")]);
   await warren('queues delete plain');
 });
 
@@ -136,8 +136,8 @@ test('a policy for streams applies to them, and they show what it changes', asyn
 
 test('definitions bring streams back, and a stream goes with its partitions', async () => {
   const definitions = await warren('definitions export');
-  expect((await warren('streams delete orders')).out).toBe("stream 'orders' is deleted, with 3 partitions\n");
-  expect((await warren('streams delete events')).out).toBe("stream 'events' is deleted\n");
+  expect((await warren('streams delete orders')).out).toBe("stream 'orders' deleted, including 3 partitions\n");
+  expect((await warren('streams delete events')).out).toBe("stream 'events' deleted\n");
   expect((await warren('streams')).out).toBe('no streams\n');
   const again = await runLine(
     'definitions import -',

@@ -33,7 +33,7 @@ test('a key gets the partition that the clients of Kafka choose', () => {
 
 test('a topic is made, changed, shown and deleted', async () => {
   expect(await said('topics create orders --partitions 2 --max-age 30d')).toBe(
-    "topic 'orders' is there now: it has 2 partitions, and keeps 30 d",
+    "topic 'orders' created: it has 2 partitions and keeps 30 d",
   );
   expect(await said('topics create orders')).toContain("topic 'orders' in vhost '/' exists");
   expect(await said('topics change order --max-age 1d')).toContain("no topic 'order'");
@@ -42,27 +42,29 @@ test('a topic is made, changed, shown and deleted', async () => {
   const changed = await said(
     'topics change orders --partitions 3 --max-age forever --max-bytes 2GiB --set segment.ms=5',
   );
-  expect(changed).toContain('it has 3 partitions, and keeps 2.0 GiB a partition');
+  expect(changed).toContain('it has 3 partitions and keeps 2.0 GiB per partition');
   expect(await said('topics change orders --unset retention.bytes')).toContain('keeps everything');
   expect(await said('topics')).toMatch(/orders +3 +0 +0 B +0\/s +everything/);
   for (const command of ['topics', 'streams'])
     expect(await said(`${command} show orders`)).toMatch(/2 +orders-2 .*\n\nretention.ms=-1\nsegment.ms=5$/);
-  expect(await said('topics delete orders')).toBe("topic 'orders' is deleted, with its records");
+  expect(await said('topics delete orders')).toBe("topic 'orders' and its records deleted");
   expect(await said('topics')).toBe('no topics');
 });
 
 test('a change names a setting that does not exist, and a limit that a policy shortens', async () => {
   expect(await said('topics create capped --max-age 30d')).not.toContain('policy');
-  expect(await said('topics change capped --unset retention.mss')).toContain("no topic setting 'retention.mss'");
+  expect(await said('topics change capped --unset retention.mss')).toContain("unknown topic setting 'retention.mss'");
   await warren('policies set cap ^capped max-age=1D');
-  await expect.poll(() => said('topics change capped --max-age forever')).toContain('a policy shortens');
+  await expect
+    .poll(() => said('topics change capped --max-age forever'))
+    .toContain('a policy sets a lower retention limit');
   await warren('topics delete capped');
 });
 
 test('commands for queues say that a name is that of a topic', async () => {
   await warren('topics create visits --partitions 2');
   for (const command of ['purge', 'queues show', 'queues delete']) {
-    expect(await said(`${command} visits`)).toContain("'visits' is a topic, not a queue: `warren topics");
+    expect(await said(`${command} visits`)).toContain(`'visits' is a topic, not a queue. Use "warren topics"`);
     expect(await said(`${command} visit`)).not.toContain('topic');
   }
   await warren('topics delete visits');
@@ -70,8 +72,8 @@ test('commands for queues say that a name is that of a topic', async () => {
 
 test('a declaration says that it adds partitions, and a deletion takes the whole topic', async () => {
   await warren('streams declare parts --partitions 2');
-  expect((await warren('streams declare parts --partitions 4')).out).toBe("stream 'parts' has got 2 more partitions\n");
-  expect(await said('streams delete parts')).toBe("stream 'parts' is deleted, with 4 partitions");
+  expect((await warren('streams declare parts --partitions 4')).out).toBe("stream 'parts' extended by 2 partitions\n");
+  expect(await said('streams delete parts')).toBe("stream 'parts' deleted, including 4 partitions");
   expect(await said('streams')).toBe('no streams');
 });
 
@@ -88,7 +90,7 @@ test('records are published and read by the name of their topic, and by their ke
   expect((await records('consume prices --until-empty')).sort()).toEqual(all);
   expect(await records('get prices --partition 1 --offset -1')).toEqual(['1 5']);
   expect(await warren('get prices --key plums')).toMatchObject({ code: 1, out: '' });
-  expect(await said('get prices --partition 3')).toContain('it has 3 partitions, from 0 on');
+  expect(await said('get prices --partition 3')).toContain('it has 3 partitions, numbered from 0');
 
   const following = records('consume prices --key plums --count 2');
   for (const price of [6, 7]) await warren(`publish prices ${price} --key plums --partition ${price % 3}`);
@@ -104,7 +106,7 @@ test('a plain topic is consumed from its first record, and -p is the password', 
 test('the indents of a large file do not count for the size of an import', async () => {
   const file = `{"topics": [\n${' '.repeat(17 * 2 ** 20)}{"vhost": "/", "name": "größe", "partitions": 1}]}`;
   expect((await warren('definitions import -', file)).out).toContain('topics 1');
-  expect(await said('topics delete größe')).toContain('is deleted');
+  expect(await said('topics delete größe')).toContain('and its records deleted');
 });
 
 test('a name is that of a queue, if a queue and a topic share it', async () => {

@@ -58,16 +58,16 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
 
   test('can be stopped in between, and loses and reorders nothing', async () => {
     const command = migrate();
-    await until(() => /taken: .*queues 2/.test(command.out()), 20_000);
+    await until(() => /imported: .*queues 2/.test(command.out()), 20_000);
     command.kill('SIGINT');
     expect(await command.ended).toMatchObject({
       code: 1,
-      errors: expect.stringMatching(/ moved in this run\n.*start the same command again/),
+      errors: expect.stringMatching(/ moved in this run\n.*run the same command again/),
     });
 
     const { code, out: said, errors } = await migrate('--once').ended;
     expect([code, errors]).toEqual([0, '']);
-    expect(said).toContain('Run this again after the last client has moved');
+    expect(said).toContain('Run this command again after the last client has moved');
     const orders = await received('orders', count);
     expect(orders.map(({ content }) => content.toString())).toEqual(
       Array.from({ length: count }, (_, i) => `order ${i}`),
@@ -97,7 +97,7 @@ describe.skipIf(isRabbitMissing())('a running RabbitMQ', () => {
     await old.close();
     expect(await command.ended).toMatchObject({
       code: 0,
-      out: expect.stringContaining('done: no message waits there'),
+      out: expect.stringContaining('done: no messages remain on the source broker'),
     });
     expect((await askApi(cluster().nodes[0]!.http, 'GET', 'definitions')).value).toMatchObject({
       users: expect.arrayContaining([expect.objectContaining({ name: 'clerk' })]),

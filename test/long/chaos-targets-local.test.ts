@@ -188,7 +188,7 @@ describe('a local target', { timeout: 180_000 }, () => {
     const { folder } = await target.describe();
     process.kill(Number(readFileSync(join(folder!, 'n2', 'pid'), 'utf8')), 'SIGKILL');
     await until('it has ended', () => !target.isRunning(2));
-    await expect(target.waitReady(1000)).rejects.toThrow('n2 ended by itself (SIGKILL)');
+    await expect(target.waitReady(1000)).rejects.toThrow('n2 exited unexpectedly (SIGKILL)');
     await target.heal();
     await target.waitReady(readyMilliseconds);
   });
@@ -207,6 +207,6 @@ describe('a local target', { timeout: 180_000 }, () => {
     await target.waitReady(readyMilliseconds);
     await target.leave(4);
     expect(target.isRunning(4)).toBe(false);
-    await expect(target.start(4)).rejects.toThrow('has left');
+    await expect(target.start(4)).rejects.toThrow('has permanently left');
   });
 });

@@ -100,7 +100,7 @@ describe('the keys of warren start', () => {
       expect(held).toEqual([]);
 
       terminal.write('r');
-      expect(await line(/^r:/)).toBe(`r: n${alone} can reach the others again`);
+      expect(await line(/^r:/)).toBe(`r: n${alone} can reach the other nodes again`);
       await until(() => (held.length === 10 ? true : null));
       expect(held).toEqual(Array(10).fill(true));
       const received: string[] = [];

@@ -32,7 +32,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect([code, ...(await Promise.all(queues.map((queue) => countThere(queue))))]).toEqual([1, 0, 20, 20, 0]);
     context
       .expect(out)
-      .toMatch(/'operated'.*max-length is 5 here, and not set there. Policies here: 'short'; there: none/);
+      .toMatch(
+        /'operated'.*max-length is 5 here, and not set there. Policies on Warren: 'short'; on the source broker: none/,
+      );
 
     for (const at of [rabbit(), http])
       for (const path of ['policies/stricter/unfit', 'operator-policies/stricter/short', 'policies/stricter/own'])
@@ -40,7 +42,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await migrate().ended).toMatchObject({ code: 0 });
     await askApi(rabbit(), 'PUT', 'policies/stricter/late', policy('.*', unfit));
     await askApi(rabbit(), 'PUT', 'operator-policies/stricter/later', policy('.*', unfit));
-    const errors = context.expect.stringMatching(/policy 'late' is not imported.*policy 'later' is not imported/s);
+    const errors = context.expect.stringMatching(/policy 'late' was not imported.*policy 'later' was not imported/s);
     context.expect(await migrate().ended).toMatchObject({ code: 1, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(20)]);
   });
@@ -65,7 +67,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { code, out } = await migrate(...shortTimeout, '--skip-unsupported').ended;
     for (const name of [...names, 'letters']) context.expect([name, await countThere(name)]).toEqual([name, 5]);
     for (const name of names)
-      context.expect(out).toMatch(new RegExp(`left there: '${name}'.* only here it is ${name}`));
+      context.expect(out).toMatch(new RegExp(`not migrated: '${name}'.* only here it is ${name}`));
     context.expect(code).toBe(1);
 
     for (const name of names) await channel.deleteQueue(name);
@@ -118,11 +120,13 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const poison = { pattern: '^other', 'apply-to': 'classic_queues', definition: { 'delivery-limit': 2 } };
     await askApi(http, 'PUT', 'policies/route/poison', poison);
     for (const queue of ['jobs', 'mails', 'other']) await fill(queue, {}, ['a', 'b']);
-    const errors = context.expect.stringContaining("'other' in 'route' has a stricter delivery-limit here");
+    const errors = context.expect.stringContaining("'other' in 'route' has a stricter delivery-limit on Warren");
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     await put(rabbit(), 'short', '^jobs', { 'max-length': 1 });
     await put(rabbit(), 'dead', '^mails', { 'dead-letter-exchange': 'amq.fanout' });
-    const notes = context.expect.stringMatching(/^(?=.*'short' is not imported)(?=.*'dead' is new to the moved)/s);
+    const notes = context.expect.stringMatching(
+      /^(?=.*'short' was not imported)(?=.*'dead' now applies to the moved)/s,
+    );
     context.expect(await migrate().ended).toMatchObject({ code: 1, errors: notes });
     context.expect((await askApi(http, 'GET', 'policies/route/dead')).status).toBe(200);
     context.expect(await textsHere('jobs')).toEqual(['a', 'b']);
@@ -143,7 +147,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const body of numbers(5)) channel.sendToQueue('single', Buffer.from(body), { expiration: 600_000 });
     await channel.waitForConfirms();
     const consumers = [await channel.consume('work', () => {}), await channel.consume('short', () => {})];
-    const out = context.expect.stringMatching(/'retry' in 'retry': 5 messages.*'work'.*move the consumers/);
+    const out = context.expect.stringMatching(/'retry' in 'retry': 5 messages.*'work'.*move those consumers/);
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     const queues = ['retry', 'delay', 'before', 'plain', 'single'];
     // Only its first message shows that those of a queue expire.
@@ -152,7 +156,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.deleteQueue('own');
     await channel.bindQueue('short', 'amq.fanout', '');
     const errors = context.expect.stringMatching(
-      /^(?=.*expire together, and 'short' in 'retry' may drop)(?=.*'retry' in 'retry': the dead letters .* another order)/s,
+      /^(?=.*expire at the same time, so 'short' in 'retry' may exceed)(?=.*'retry' in 'retry': dead letters .* a different order)/s,
     );
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
@@ -194,7 +198,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { fill, migrate } = await prepare('lengths', context);
     await fill('dropping', { maxLength: 5 }, ['a']);
     await fill('refusing', { maxLength: 5, overflow: 'reject-publish' }, ['a']);
-    const errors = context.expect.stringMatching(/^'dropping' in 'lengths' drops its oldest messages here .*\n$/);
+    const errors = context.expect.stringMatching(/^'dropping' in 'lengths' drops its oldest messages on Warren .*\n$/);
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
   });
 
@@ -204,7 +208,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('jobs', options, ['a', 'b']);
     context.expect((await migrate().ended).code).toBe(0);
     await fill('jobs', options, ['c']);
-    const out = context.expect.stringMatching(/left there: 'jobs' in 'full': .*is full/);
+    const out = context.expect.stringMatching(/not migrated: 'jobs' in 'full': .*is full/);
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
 
     // One try is left. The test's own connection keeps the command running.
@@ -237,7 +241,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const bodies = numbers(7).map((text) => (text === '4' ? text.padEnd(size) : text));
     await fill('jobs', options, bodies);
     const command = migrate();
-    await until(() => command.errors().includes('waits'));
+    await until(() => command.errors().includes('is waiting'));
     await askApi(http, 'POST', `queues/${vhost}/jobs/get`, {
       count: 1,
       ackmode: 'ack_requeue_false',
@@ -271,7 +275,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.onTestFinished(() => void proxy.close());
     const { code, errors } = await command.ended;
     context.expect([code, await textsHere('jobs')]).toEqual([0, numbers(20)]);
-    context.expect(errors).toContain('a batch is sent again');
+    context.expect(errors).toContain('resending a batch');
   });
 
   test.concurrent('acknowledges what it has stored before it leaves a full queue', async (context) => {

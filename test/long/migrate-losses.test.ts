@@ -69,7 +69,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       ranked: { maxPriority: 5 },
     };
     for (const [queue, options] of Object.entries(kinds)) await fill(queue, options, numbers(50));
-    const errors = context.expect.stringMatching(/^'expiring' in 'kinds' expires here .* 600 seconds .*\n$/);
+    const errors = context.expect.stringMatching(
+      /^'expiring' in 'kinds' and its messages expire on Warren .* 600 seconds .*\n$/,
+    );
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of Object.keys(kinds))
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
@@ -133,7 +135,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     link.addToxic(cut);
     for (let run = 0; run < 3; run++) {
       const command = migrate();
-      await until(() => /'cut'.*2 tries failed.*--ignore-delivery-limits/.test(command.errors()));
+      await until(() => /'cut'.*2 attempts failed.*--ignore-delivery-limits/.test(command.errors()));
       command.kill('SIGKILL');
       await command.ended;
     }
@@ -154,7 +156,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { link, fill, migrate } = await prepare('silent', context);
     await fill('orders', {}, []);
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
-    const out = context.expect.stringContaining("left there: 'orders' in 'silent': not counted: no AMQP answer");
+    const out = context.expect.stringContaining(
+      "not migrated: 'orders' in 'silent': cannot count the messages: no AMQP answer",
+    );
     const ended = await migrate(...shortTimeout).ended;
     context.expect(ended, ended.errors).toMatchObject({ code: 1, out });
   });
@@ -166,7 +170,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const api = await openFailingApi(rabbit(), ['/api/connections'], 500, [1]);
     context.onTestFinished(api.stop);
     const { errors } = await startMigrate(api.url, http, [...flags, ...shortTimeout]).ended;
-    context.expect(errors).toContain('answers with status 500; retrying');
+    context.expect(errors).toContain('responded with HTTP status 500; retrying');
   });
 
   test.concurrent('asks again when the management API fails for a moment', async (context) => {
@@ -174,7 +178,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('jobs', {}, numbers(5));
     const api = await openFailingApi(rabbit(), ['/api/connections', '/api/definitions']);
     context.onTestFinished(api.stop);
-    const errors = context.expect.stringContaining('answers with status 500; retrying');
+    const errors = context.expect.stringContaining('responded with HTTP status 500; retrying');
     context.expect(await startMigrate(api.url, http, flags).ended).toMatchObject({ code: 0, errors });
     context.expect(await textsHere('jobs')).toEqual(numbers(5));
   });
@@ -213,12 +217,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect([code, errors]).toEqual([1, context.expect.stringContaining('5 queues may still have messages')]);
     for (const line of [
       "'held' in 'left': 1 message: unacknowledged",
-      "'own' in 'left': only its own client",
-      "'large' in 'left': 1 message: this cluster refuses",
+      "'own' in 'left': the queue is exclusive",
+      "'large' in 'left': 1 message: Warren rejected",
       "'single' in 'left': 2 messages: it has consumers there",
       "'short' in 'left': 2 messages: it has consumers there",
     ])
-      context.expect(out).toContain(`left there: ${line}`);
+      context.expect(out).toContain(`not migrated: ${line}`);
     context.expect([await textsHere('large'), await countThere('large')]).toEqual([['a'], 1]);
   });
 
@@ -236,10 +240,10 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const ends = await Promise.all([[both[0]!], [both[1]!], both].map((flags) => migrate(...flags).ended));
     context.expect(ends.map(({ code }) => code)).toEqual([1, 1, 0]);
     for (const { out } of ends) {
-      context.expect(out).toContain("left there: stream 'log' in 'streams': 3 records");
+      context.expect(out).toContain("not migrated: stream 'log' in 'streams': 3 records");
       context
         .expect(out)
-        .toContain("left there: policies, vhost 'streams', name 'short': this cluster has other definition");
+        .toContain("not migrated: policies, vhost 'streams', name 'short': this cluster has other definition");
     }
   });
 
@@ -275,7 +279,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const policy = { pattern: '^jobs', definition: { 'delivery-limit': 0 }, 'apply-to': 'queues' };
     await askApi(rabbit(), 'PUT', 'operator-policies/operator/strict', policy);
     await fill('jobs', quorum(), ['a']);
-    const out = context.expect.stringContaining("left there: 'jobs' in 'operator': 1 message: a delivery limit of 0");
+    const out = context.expect.stringContaining(
+      "not migrated: 'jobs' in 'operator': 1 message: the delivery limit of 0",
+    );
     context.expect(await migrate().ended).toMatchObject({ code: 1, out });
   });
 
@@ -288,7 +294,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       await fill(queue, options, numbers(10));
       await channel.consume(queue, () => {}, { consumerTag: queue });
     }
-    const out = context.expect.stringContaining("left there: 'classic' in 'order': 9 messages: it has consumers there");
+    const out = context.expect.stringContaining(
+      "not migrated: 'classic' in 'order': 9 messages: it has consumers there",
+    );
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     for (const [queue] of kinds) {
       context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
@@ -314,7 +322,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(async () => ![0, 4_000].includes(await countThere('jobs')), 60_000);
     await channel.prefetch(1);
     await channel.consume('jobs', () => {});
-    const out = context.expect.stringMatching(/left there: 'jobs'.*: 3,\d{3} messages: it has consumers there/);
+    const out = context.expect.stringMatching(/not migrated: 'jobs'.*: 3,\d{3} messages: it has consumers there/);
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
@@ -325,7 +333,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.prefetch(1);
     await channel.consume('own', () => {});
     const { code, out } = await migrate(...shortTimeout).ended;
-    context.expect([code, await countThere('own'), out.match(/left there/g)?.length]).toEqual([1, 9, 1]);
+    context.expect([code, await countThere('own'), out.match(/not migrated/g)?.length]).toEqual([1, 9, 1]);
     // Without a count it may have a subscriber too.
     await link.stop();
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1 });
@@ -371,7 +379,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.waitForConfirms();
     const { code, errors } = await migrate().ended;
     context.expect(code).toBe(0);
-    for (const note of ['have an expiration', 'want a reply'])
+    for (const note of ['have an expiration', 'expect a reply'])
       context.expect(errors).toContain(`'calls' in 'marks': moved messages ${note}`);
   });
 
@@ -404,8 +412,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     channel.ackAll();
     const { code, errors } = await command.ended;
     context.expect(code).toBe(1);
-    context.expect(errors).toContain("'brief' in 'expires' expires here");
-    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
+    context.expect(errors).toContain("'brief' in 'expires' and its messages expire on Warren");
+    context
+      .expect(errors)
+      .toContain(
+        "migration incomplete: queues deleted on Warren after messages were moved to them: 'deleted' in 'expires'\n",
+      );
   });
 
   test.concurrent('keeps empty queues from expiring on both brokers, also beside a busy one', async (context) => {
@@ -436,7 +448,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const command = migrate('--timeout', '120');
     await until(() => command.out().includes('it has consumers there'), 60_000);
     await channel.deleteQueue('jobs');
-    const errors = context.expect.stringContaining("not done: expired or deleted there with messages: 'jobs'");
+    const errors = context.expect.stringContaining(
+      "migration incomplete: non-empty queues that expired or were deleted on the source broker: 'jobs'",
+    );
     context.expect(await command.ended).toMatchObject({ code: 1, errors });
   });
 
@@ -449,7 +463,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.get('held');
     await fill('delay', delay, ['a']);
     const command = migrate('--timeout', '120');
-    await until(() => command.errors().includes('expires here'), 60_000);
+    await until(() => command.errors().includes('and its messages expire on Warren'), 60_000);
     // Less than the time between two regular uses of the queue.
     await sleep(3_000);
     await fill('delay', delay, ['b']);
@@ -470,13 +484,15 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('held', {}, ['a']);
     await channel.get('held');
     const command = migrate('--timeout', '120');
-    await until(() => command.errors().includes("'brief' in 'restart' expires here"));
+    await until(() => command.errors().includes("'brief' in 'restart' and its messages expire on Warren"));
     for (const queue of ['brief', 'plain']) await askApi(http, 'DELETE', `queues/restart/${queue}`);
     channel.ackAll();
     const { code, errors } = await command.ended;
     context.expect(code).toBe(1);
     for (const queue of ['brief', 'plain'])
-      context.expect(errors).toMatch(new RegExp(`deleted here after messages were moved: .*'${queue}' in 'restart'`));
+      context
+        .expect(errors)
+        .toMatch(new RegExp(`deleted on Warren after messages were moved to them: .*'${queue}' in 'restart'`));
   });
 
   test.concurrent('names a policy that was deleted here meanwhile, and does not bring it back', async (context) => {
@@ -496,11 +512,11 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(() => command.out().includes('2 messages moved'));
     channel.ackAll();
     const out = context.expect.stringContaining(
-      "left there: policies, vhost 'undone', name 'short': this cluster lacks it",
+      "not migrated: policies, vhost 'undone', name 'short': this cluster lacks it",
     );
     context.expect(await command.ended).toMatchObject({ code: 1, out });
     context.expect((await askApi(http, 'GET', 'policies/undone/short')).status).toBe(404);
-    context.expect(command.out().match(/left there/g)).toHaveLength(1);
+    context.expect(command.out().match(/not migrated/g)).toHaveLength(1);
   });
 
   test.concurrent('ends its JSON with the counts and with what is left', async (context) => {
@@ -523,7 +539,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.bindQueue('jobs', 'events', '#');
     await migrate().ended;
     const { code, out } = await migrate().ended;
-    context.expect([code, out.match(/^taken: .*/gm)]).toEqual([0, ['taken: nothing']]);
+    context.expect([code, out.match(/^imported: .*/gm)]).toEqual([0, ['imported: nothing']]);
   });
 
   test.concurrent('ends with 1 while a delayed exchange of another Warren holds a message', async (context) => {
@@ -538,7 +554,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await connection.close();
     await until(async () => Object((await askApi(http, 'GET', 'overview')).value.queue_totals).messages_delayed === 1);
     const command = startMigrate(http, cluster().nodes[0]!.http, ['--vhost', 'delayed', ...shortTimeout]);
-    const out = context.expect.stringContaining("left there: exchange 'later' in 'delayed': may hold delayed messages");
+    const out = context.expect.stringContaining(
+      "not migrated: exchange 'later' in 'delayed': may have delayed messages",
+    );
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
@@ -573,8 +591,12 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     channel.ackAll();
     const { code, out, errors } = await command.ended;
     context.expect(code).toBe(1);
-    context.expect(out).toMatch(/left there: .*'porter'/);
-    context.expect(errors).toMatch(/not done: deleted here after .*'deleted' in 'refused'.*the last import failed/s);
+    context.expect(out).toMatch(/not migrated: .*'porter'/);
+    context
+      .expect(errors)
+      .toMatch(
+        /migration incomplete: queues deleted on Warren after .*'deleted' in 'refused'.*the last import failed/s,
+      );
   });
 
   test(`brings every confirmed message over slow and breaking links, stopped at random moments (seed ${testSeed})`, async (context) => {

@@ -175,7 +175,7 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     await retain(listener, 'alarm', '');
     await until(() => command.out().includes('still connected'), 60_000);
     await old.endAsync();
-    await until(() => command.errors().includes(`waiting for a new ${file}`), 60_000);
+    await until(() => command.errors().includes(`waiting for an updated ${file}`), 60_000);
     writeFileSync(file, await rabbit.shell(listCommand));
     const { code, out, errors } = await command.ended;
     expect(code, out + errors).toBe(0);

@@ -294,11 +294,11 @@ test('migrate rejects a rescued node before it changes anything, and names the c
   const before = await definitions();
   const { code, errors } = await startMigrate(old.http, fresh.http, ['--once']).ended;
   expect([code, await definitions()]).toEqual([1, before]);
-  const commands = /'warren (backup FOLDER [^']+)', then 'warren (restore FOLDER [^']+)'/.exec(errors);
+  const commands = /'warren (backup DIR [^']+)', then 'warren (restore DIR [^']+)'/.exec(errors);
   expect(commands, errors).not.toBeNull();
   const folder = newFolder();
   for (const command of commands!.slice(1))
-    expect(await runLine(command.replace('FOLDER', folder), {})).toMatchObject({ code: 0 });
+    expect(await runLine(command.replace('DIR', folder), {})).toMatchObject({ code: 0 });
   expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
 });
 
@@ -383,7 +383,7 @@ test('exchanges that are not durable come along, and with them their delayed mes
   await succeed(restored, `restore ${folder}`);
   await expect.poll(async () => `${await drain(restored.amqp, 'due')}`).toBe('8000');
   const migrated = await start({ nodes: 1 });
-  const named = { code: 1, out: expect.stringMatching(/left there: exchange 'later' .* may hold delayed messages/) };
+  const named = { code: 1, out: expect.stringMatching(/not migrated: exchange 'later' .* may have delayed messages/) };
   expect(await startMigrate(old.http, migrated.http, ['--once', '--timeout', '2'], 1).ended).toMatchObject(named);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);

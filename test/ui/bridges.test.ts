@@ -118,13 +118,13 @@ it('a shovel that is held up says so in the command, the findings and the metric
     ((await ask('GET', 'findings')).findings as Finding[]).flatMap(({ kind, object }) =>
       object.name.endsWith('copy') ? kind : [],
     );
-  expect(await shovels(`${add} --paused`)).toBe("shovel 'copy' is added, and is paused\n");
+  expect(await shovels(`${add} --paused`)).toBe("shovel 'copy' was added and is paused\n");
   await shovels('resume copy');
   await expect
     .poll(() => ask('POST', 'exchanges/%2F/amq.fanout/publish', { routing_key: 'k', payload: '', properties: {} }))
     .toEqual({ routed: true });
   await expect.poll(kinds).toEqual(['shovel-held-up']);
-  expect(await shovels(add)).toContain("but moves nothing: exchange 'amq.direct' has no queue");
+  expect(await shovels(add)).toContain("but is not moving messages: exchange 'amq.direct' has no queue");
   expect(await shovels('show copy')).toMatch(/^copy +exchange amq.fanout +exchange amq.direct +blocked +1 +0$/m);
   const metrics = await (
     await fetch(`${http()}/metrics`, { headers: { authorization: `Basic ${btoa('guest:guest')}` } })

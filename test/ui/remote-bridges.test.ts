@@ -56,7 +56,7 @@ it('a copy reaches the second cluster, and a shovel drains it', async () => {
   await follow('guides/remote-shovels.md', 0);
   expect(await warren('consume orders --count 1')).toContain('first');
   await expect.poll(() => warren('shovels')).toMatch(/^drain +orders at amqp:..127.0.0.1:\d+ +orders +running/m);
-  expect(await warren('definitions export')).toContain('add --secrets');
+  expect(await warren('definitions export')).toContain('Add --secrets');
   await warren('shovels delete drain');
 });
 
@@ -69,7 +69,7 @@ it('a consumer gets the messages of the upstream', async () => {
   await warren('federation pause old');
   await expect.poll(() => warren('federation')).toContain('paused');
   await warren('federation delete old');
-  expect(await warren('federation')).toContain('no links');
+  expect(await warren('federation')).toContain('no federation links');
 });
 
 describe.skipIf(hasNoBrowser)('in a browser', () => {

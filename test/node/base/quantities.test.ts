@@ -51,7 +51,7 @@ describe('an age', () => {
   });
 
   test.each(['0s', '1500ms', '7', 'long'])('%s becomes no x-max-age', (text) => {
-    expect(() => readMaxAge('max-age', text)).toThrow(`--max-age is '${text}', and `);
+    expect(() => readMaxAge('max-age', text)).toThrow(`invalid --max-age '${text}': `);
   });
 });
 

@@ -336,8 +336,8 @@ describe('the HTTP port', () => {
     const done = await runLine(`rebuild shard-3 --http ${address}`, variables);
     expect([done.code, done.out]).toEqual([0, expect.stringContaining('being rebuilt')]);
     const refused = await runLine('rebuild meta', { ...variables, WARREN_CLI_HTTP: `http://${address}` });
-    expect(refused).toMatchObject({ code: 1, errors: 'warren: refused: this node leads it\n' });
-    expect((await runLine(`rebuild 3 --http ${address} --user bob`, variables)).errors).toContain('refuses the login');
+    expect(refused).toMatchObject({ code: 1, errors: 'warren: cannot rebuild the replica: this node leads it\n' });
+    expect((await runLine(`rebuild 3 --http ${address} --user bob`, variables)).errors).toContain('rejected the login');
     expect((await runLine('rebuild meta --http 127.0.0.1:1', variables)).code).toBe(3);
     expect(rebuilt).toEqual([3, 0, 3, 0]);
   });

@@ -169,7 +169,7 @@ describe('a consumer group', () => {
       expect.stringMatching(/2 +6 +skips 4/),
       expect.stringContaining('nothing was changed'),
     ]);
-    expect((await warren('groups reset tried --to -1000w --dry-run')).out).toMatch(/2 +0 +repeats 2/);
+    expect((await warren('groups reset tried --to -1000w --dry-run')).out).toMatch(/2 +0 +rereads 2/);
     expect((await api('GET', 'consumer-groups/%2F/tried')).body.lag).toBe(2 * (records - 2));
     await places('unmade', { to: 2, topic: 'orders', dry_run: true });
     expect((await api('GET', 'consumer-groups/%2F/unmade')).status).toBe(404);
@@ -182,7 +182,7 @@ describe('a consumer group', () => {
       partitions: [{ partition: 1, offset: null, end: records, lag: null }],
     });
     expect((await warren('groups show stuck')).out).toContain(
-      '0 to 6 records behind: it has committed nothing in 1 partition',
+      '0 to 6 records behind (no committed offset in 1 partition)',
     );
   });
 
