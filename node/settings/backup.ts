@@ -8,13 +8,13 @@ export const backupSettings = {
     60,
     20,
     3600,
-    'a node frees the log files that it keeps for a backup once the command is silent for this long',
+    'If the warren backup command sends no request for this long, the node releases the log files that it was retaining for the backup.',
   ),
   'backup.cuts.max': integer(
     4096,
     16,
     1_000_000,
-    'copies of Raft groups that a node keeps for running backups; a backup takes one of each group',
+    'The maximum number of point-in-time copies of Raft groups that a node retains for running backups. Each backup needs one copy per group.',
   ),
 } as const satisfies Table;
 

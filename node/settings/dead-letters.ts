@@ -4,15 +4,15 @@ import type { ClusterLimits } from '../../cluster/index.ts';
 import { bytes, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const deadLetterSettings = {
-  'outbox.rows.max': integer(256, 1, 65_536, 'dead letters in flight from one shard to another'),
+  'outbox.rows.max': integer(256, 1, 65_536, 'The maximum number of dead letters in flight from one shard to another.'),
   'outbox.bytes.max': bytes(
     256 * KiB,
     4 * KiB,
     64 * MiB,
-    'bytes of dead letters in flight from one shard to another; a larger single one still goes',
+    'The maximum total size of the dead letters in flight from one shard to another. A single dead letter that exceeds the limit is still sent.',
   ),
-  'outbox.route.letters.max': integer(256, 1, 16_384, 'dead letters routed by one log entry'),
-  'outbox.route.queues.max': integer(16_384, 1, 65_536, 'queues that the dead letters of one log entry may go to'),
+  'outbox.route.letters.max': integer(256, 1, 16_384, 'The maximum number of dead letters that one Raft log entry routes.'),
+  'outbox.route.queues.max': integer(16_384, 1, 65_536, 'The maximum number of destination queues for the dead letters that one Raft log entry routes.'),
 } as const satisfies Table;
 
 export const outboxLimits = (settings: Values<typeof deadLetterSettings>): ClusterLimits['outbox'] => ({

@@ -2,23 +2,23 @@
 
 import type { EncryptionKeys } from '../../cluster/index.ts';
 import { keyAllowed, keyPattern, readKey } from '../base/keys.ts';
-import { common, path, secret, type Table, type Values } from './spec.ts';
+import { path, secret, type Table, type Values } from './spec.ts';
 
 export const encryptionSettings = {
   'encryption.key': secret(
     '',
     keyPattern,
     keyAllowed,
-    'key that encrypts messages on the disk of this node; empty: they are not encrypted',
+    "The key that encrypts messages on this node's disk. If empty, messages are stored unencrypted.",
   ),
-  'encryption.key.file': common(path('', 'file with encryption.key')),
+  'encryption.key.file': path('', 'A file that contains the value of encryption.key.'),
   'encryption.old.key': secret(
     '',
     keyPattern,
     keyAllowed,
-    'the key before a change of encryption.key, for one start; alone: new files are plain, and the encrypted ones are decrypted',
+    'The previous encryption key, which the node needs for one start after you change encryption.key. If it is set without encryption.key, the node decrypts its existing files and writes new files unencrypted.',
   ),
-  'encryption.old.key.file': path('', 'file with encryption.old.key'),
+  'encryption.old.key.file': path('', 'A file that contains the value of encryption.old.key.'),
 } as const satisfies Table;
 
 export const encryptionKeys = (settings: Values<typeof encryptionSettings>): EncryptionKeys => ({

@@ -19,60 +19,54 @@ import {
 
 export const peerSettings = {
   'peer.host': common(
-    text('127.0.0.1', hostPattern, hostAllowed, 'address to listen on for other nodes; 0.0.0.0 for all of IPv4'),
+    text('127.0.0.1', hostPattern, hostAllowed, 'The address to listen on for connections from other nodes. 0.0.0.0 means all IPv4 addresses.'),
   ),
-  'peer.port': common(integer(0, 0, 65535, 'port for other nodes; default (0): the one in cluster.nodes, or 25672')),
-  'peer.address': common(
-    text(
-      '',
-      new RegExp(`^$|${addressPattern.source}`),
-      'HOST:PORT',
-      'address at which other nodes reach this one; default: its address in cluster.nodes, or peer.host and peer.port',
-    ),
+  'peer.port': integer(0, 0, 65535, "The port for connections from other nodes. 0 means this node's port in cluster.nodes, or 25672 if cluster.nodes is empty."),
+  'peer.address': text(
+    '',
+    new RegExp(`^$|${addressPattern.source}`),
+    'HOST:PORT',
+    "The address that other nodes use to reach this node. Defaults to this node's address in cluster.nodes, or else to peer.host and peer.port.",
   ),
   'peer.tls.mode': common(
     choice(
       'off',
       ['off', 'optional', 'required'],
-      'mutual TLS between nodes. optional: also connections without it, until all nodes have it; required: no others',
+      'Whether connections between nodes use mutual TLS, with the files in peer.tls.certificate.file, peer.tls.key.file and peer.tls.ca.file. Use optional, which also allows connections without TLS, until all nodes have certificates, and then required.',
     ),
   ),
-  'peer.tls.certificate.file': common(
-    path('', "file with this node's certificate for other nodes; one of its names is node.name"),
-  ),
-  'peer.tls.key.file': common(path('', 'file with the key of that certificate')),
+  'peer.tls.certificate.file': path('', 'A file with the certificate that this node presents to other nodes. One of the names in the certificate must equal node.name.'),
+  'peer.tls.key.file': path('', 'A file with the private key for the certificate in peer.tls.certificate.file.'),
   'peer.tls.key.password': secret(
     '',
     /^[^\0]{0,1024}$/,
     'up to 1024 characters',
-    'passphrase of the key in peer.tls.key.file, if it has one',
+    'The passphrase of the private key in peer.tls.key.file, if the key is encrypted.',
   ),
-  'peer.tls.key.password.file': path('', 'file with peer.tls.key.password'),
-  'peer.tls.ca.file': common(
-    path('', 'file with the authorities that sign certificates of nodes; several while they change'),
-  ),
+  'peer.tls.key.password.file': path('', 'A file that contains the value of peer.tls.key.password.'),
+  'peer.tls.ca.file': path('', 'A file with the CA certificates that verify the certificates of other nodes. It can contain several CAs, for example during a CA rotation.'),
   'peer.tls.crl.file': path(
     '',
-    'file with lists of revoked certificates of nodes (PEM), one from each authority of peer.tls.ca.file; a list that is missing or out of date refuses its certificates',
+    "A PEM file with certificate revocation lists for node certificates, one list from each CA in peer.tls.ca.file. If a CA's list is missing or expired, all certificates from that CA are rejected.",
   ),
-  'peer.frame.bytes.max': bytes(64 * MiB, 4 * MiB, 512 * MiB, 'largest frame between nodes'),
+  'peer.frame.bytes.max': bytes(64 * MiB, 4 * MiB, 512 * MiB, 'The maximum size of a frame sent between nodes.'),
   'peer.handshake.milliseconds': integer(
     5000,
     50,
     60_000,
-    'timeout for another node to prove that it knows cluster.secret',
+    'The time that another node has to authenticate with cluster.secret after it connects.',
   ),
   'peer.redial.milliseconds': integer(
     20,
     1,
     60_000,
-    'first wait before this node connects to another one again; each wait is twice as long as the last',
+    'The initial delay before this node reconnects to another node. The delay doubles after each failed attempt.',
   ),
   'peer.redial.milliseconds.max': integer(
     1000,
     1,
     600_000,
-    'longest wait before this node connects to another one again',
+    'The maximum delay between attempts to reconnect to another node.',
   ),
 } as const satisfies Table;
 

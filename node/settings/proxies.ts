@@ -12,14 +12,14 @@ export const proxySettings = {
     64,
     networkPattern,
     networkAllowed,
-    'load balancers that begin each connection of AMQP, Kafka, MQTT, STOMP and Redis with the PROXY protocol, version 1 or 2. Connections from there without it are closed',
+    'The load balancers that send a PROXY protocol header (version 1 or 2) on AMQP, Kafka, MQTT, STOMP and Redis connections. Connections from these addresses without the header are closed.',
   ),
   'proxies.http': list(
     [],
     64,
     networkPattern,
     networkAllowed,
-    'proxies whose X-Forwarded-For tells the address of an HTTP or WebSocket client',
+    'The proxies whose X-Forwarded-For header is trusted to give the address of an HTTP or WebSocket client.',
   ),
 } as const satisfies Table;
 

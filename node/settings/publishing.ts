@@ -1,75 +1,73 @@
 // Settings: publishes on their way to the shards, and large messages.
 
 import type { ClusterLimits } from '../../cluster/index.ts';
-import { bytes, common, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const publishingSettings = {
   'publish.batch.bytes.max': bytes(
     256 * KiB,
     4 * KiB,
     1 * MiB,
-    'size at which a batch of messages leaves for its shard',
+    'The size at which a batch of published messages is sent to its shard.',
   ),
-  'publish.batches.inflight.max': integer(3, 1, 1024, 'batches in flight to one shard'),
+  'publish.batches.inflight.max': integer(3, 1, 1024, 'The maximum number of batches of published messages in flight to one shard.'),
   'publish.large.inflight.bytes': bytes(
     4 * MiB,
     0,
     1 * GiB,
-    'large messages in flight to one shard while nobody publishes small ones; 0: no more than batches in flight',
+    'While no small messages are being published, large messages can exceed publish.batches.inflight.max until this many bytes are in flight to one shard. 0 always enforces the batch limit.',
   ),
-  'publish.window.bytes': bytes(16 * MiB, 1 * MiB, 1 * GiB, 'bytes waiting for one shard before its publishers pause'),
-  'publish.deadline.milliseconds': common(
-    integer(
-      15_000,
-      500,
-      600_000,
-      'a publish that reaches no majority within this time is nacked; it may still have been stored',
-    ),
+  'publish.window.bytes': bytes(16 * MiB, 1 * MiB, 1 * GiB, 'The amount of published data that can wait for one shard before publishers to that shard are paused.'),
+  'publish.deadline.milliseconds': integer(
+    15_000,
+    500,
+    600_000,
+    'A published message that has not reached a quorum of replicas within this time is nacked. The message may still have been stored.',
   ),
-  'publish.resend.milliseconds': integer(1000, 50, 60_000, 'a batch without an answer is sent again after this time'),
+  'publish.resend.milliseconds': integer(1000, 50, 60_000, 'How long a node waits for a shard to respond to a batch of published messages before it resends the batch.'),
   'broadcast.wait.milliseconds': integer(
     500,
     0,
     60_000,
-    'how long a new subscription waits for a process that does not answer',
+    'How long a new publish/subscribe subscription, such as an MQTT subscription, waits for an unresponsive process in the cluster.',
   ),
   'broadcast.backlog.max': integer(
     100_000,
     1,
     1_000_000,
-    'messages that wait for the subscribers of one process and virtual host; beyond it transient ones (QoS 0) are dropped, and STOMP and Redis subscribers are disconnected',
+    'The maximum number of messages waiting for publish/subscribe subscribers, per process and virtual host. Above the limit, transient (QoS 0) messages are dropped, and STOMP and Redis subscribers are disconnected.',
   ),
-  'retained.messages.max': integer(100_000, 1, 1_000_000, 'topics with a retained message in one virtual host'),
+  'retained.messages.max': integer(100_000, 1, 1_000_000, 'The maximum number of topics with a retained message per virtual host.'),
   'takeover.milliseconds': integer(
     2_000,
     10,
     60_000,
-    'longest wait of a new client for other nodes to disconnect an earlier one with its id',
+    'The maximum time that a connecting client waits for other nodes to close an existing connection with the same client ID.',
   ),
   'settle.delay.milliseconds': integer(
     5,
     0,
     1000,
-    'acknowledgements wait up to this time to travel together, while their consumer has room for more messages; 0: never',
+    'The maximum time that a node delays consumer acknowledgements to replicate them in batches, as long as the consumer can still receive more messages. 0 disables the delay.',
   ),
   'large.bytes.at.once': bytes(
     512 * KiB,
     64 * KiB,
     1 * GiB,
-    'under load, the node reads and delivers larger messages in pieces of this size',
+    'Under load, the node reads and delivers messages larger than this in chunks of this size.',
   ),
-  'large.rest.milliseconds': integer(3, 0, 1000, 'under load, pause between two such pieces; 0: none'),
+  'large.rest.milliseconds': integer(3, 0, 1000, 'The pause between chunks when the node delivers a large message under load (see large.bytes.at.once). 0 disables the pause.'),
   'large.part.rest.milliseconds.max': integer(
     50,
     0,
     1000,
-    'under load, each 256 KiB of a large message is followed by a pause as long as it took, at most this time; 0: none',
+    'The maximum pause after each 256 KiB chunk when a large message is published under load; each pause lasts as long as the chunk took to send. 0 disables the pauses.',
   ),
   'large.parts.at.once': integer(
     4,
     0,
     1000,
-    'pieces of 256 KiB that a large message may send before the first such pause',
+    'The number of 256 KiB chunks of a large published message that are sent before the node starts to pause between chunks (see large.part.rest.milliseconds.max).',
   ),
 } as const satisfies Table;
 

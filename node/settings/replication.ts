@@ -4,90 +4,86 @@ import type { ClusterLimits } from '../../cluster/index.ts';
 import { bytes, common, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const replicationSettings = {
-  shards: common(
-    integer(
-      12,
-      1,
-      1024,
-      'Raft groups that hold the queues of a new cluster; one that grows makes more (shards.per.node)',
-    ),
+  shards: integer(
+    12,
+    1,
+    1024,
+    'The number of shards (Raft groups that store queues) in a new cluster. The cluster adds shards as it grows (see shards.per.node).',
   ),
   replication: common(
     integer(
       3,
       1,
       7,
-      'nodes that hold a replica of each queue in a new cluster: 1, 3, 5 or 7. A formed cluster ignores the setting: `warren cluster replication` changes its value',
+      'The number of replicas of each queue in a new cluster: 1, 3, 5 or 7. An existing cluster ignores this setting; use `warren cluster replication` to change its replication factor.',
     ),
   ),
   'shards.per.node': integer(
     2,
     0,
     64,
-    'while the cluster has fewer shards than this for each process of its nodes, it makes more; those beyond it and beyond `shards` are removed once empty',
+    'The minimum number of shards per process; the cluster adds shards until it has this many for each process of its nodes. Shards in excess of both this minimum and the `shards` setting are removed once they are empty.',
   ),
   'metadata.voters.max': integer(
     7,
     3,
     7,
-    'nodes that vote on the metadata (queues, users, members), in as many zones as there are; all others follow them',
+    'The maximum number of nodes that vote on changes to the cluster metadata (queues, users and membership). Voters are spread across as many zones as possible, and the other nodes replicate the metadata without voting.',
   ),
-  'tick.milliseconds': integer(50, 5, 1000, 'unit of the election and heartbeat times'),
+  'tick.milliseconds': integer(50, 5, 1000, 'The length of a Raft tick, the time unit for election.ticks, heartbeat.ticks and hint.delay.ticks.'),
   'election.ticks': integer(
     12,
     4,
     1000,
-    'ticks without a leader before an election; followers wait up to twice as many',
+    'The Raft election timeout, in ticks. A follower that hears nothing from its leader waits between this long and twice this long before it starts an election.',
   ),
-  'heartbeat.ticks': integer(2, 1, 100, 'ticks between heartbeats'),
+  'heartbeat.ticks': integer(2, 1, 100, 'The interval between Raft heartbeats, in ticks.'),
   'hint.delay.ticks': integer(
     3,
     1,
     100,
-    'when the connection to a leader breaks, one follower starts an election at once; the next one waits for these ticks',
+    'When the connection to a Raft leader breaks, one follower starts an election immediately. The next follower waits this many ticks before it starts one.',
   ),
-  'raft.append.bytes.max': bytes(1 * MiB, 64 * KiB, 16 * MiB, 'log entries in one message to a follower'),
+  'raft.append.bytes.max': bytes(1 * MiB, 64 * KiB, 16 * MiB, 'The maximum total size of the log entries in one Raft message to a follower.'),
   'raft.inflight.bytes.max': bytes(
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'log entries in flight to one follower, per Raft group',
+    'The maximum total size of the log entries in flight to one follower, per Raft group.',
   ),
   'raft.inflight.messages.max': integer(
     256,
     1,
     65536,
-    'messages with log entries in flight to one follower, per Raft group',
+    'The maximum number of Raft append messages in flight to one follower, per Raft group.',
   ),
   'raft.uncommitted.bytes.max': bytes(
     64 * MiB,
     1 * MiB,
     1 * GiB,
-    'log entries that a leader has appended and no majority has yet, per Raft group',
+    'The maximum total size of the log entries that a leader has appended but not yet replicated to a quorum, per Raft group.',
   ),
-  'apply.turn.bytes': bytes(4 * MiB, 64 * KiB, 256 * MiB, 'log entries applied in one turn of the event loop'),
+  'apply.turn.bytes': bytes(4 * MiB, 64 * KiB, 256 * MiB, 'The maximum total size of the Raft log entries that are applied in one event loop iteration.'),
   'work.pause.milliseconds': integer(
     5,
     0,
     1000,
-    'pause between two steps of returning, expiring or removing many messages, in which clients are served',
+    'The pause between batches when a node requeues, expires or deletes a large number of messages. The node serves clients during the pause.',
   ),
-  'snapshot.chunk.bytes': bytes(256 * KiB, 4 * KiB, 1 * MiB, 'size of the pieces in which a follower gets a snapshot'),
-  'catchup.bytes.per.second': common(
-    bytes(32 * MiB, 64 * KiB, 16 * GiB, 'bytes per second for filling a new replica, beyond what is written meanwhile'),
-  ),
-  'snapshot.every.bytes': bytes(64 * MiB, 64 * KiB, 16 * GiB, 'a Raft group takes a snapshot after this much log'),
+  'snapshot.chunk.bytes': bytes(256 * KiB, 4 * KiB, 1 * MiB, 'The size of the chunks in which a Raft snapshot is sent to a follower.'),
+  'catchup.bytes.per.second': bytes(32 * MiB, 64 * KiB, 16 * GiB, 'The rate at which existing data is copied to a new replica, in addition to the new writes that the replica receives.'),
+  'snapshot.every.bytes': bytes(64 * MiB, 64 * KiB, 16 * GiB, 'A Raft group takes a snapshot each time its log has grown by this many bytes.'),
   'snapshot.every.entries': integer(
     50_000,
     100,
     100_000_000,
-    'a Raft group takes a snapshot after this many log entries',
+    'A Raft group takes a snapshot each time its log has grown by this many entries.',
   ),
   'parked.batches.max': integer(
     1000,
     1,
     1_000_000,
-    'batches that may wait at a leader until its metadata has caught up',
+    "The maximum number of publish batches that can wait at a leader while the leader's copy of the cluster metadata catches up.",
   ),
 } as const satisfies Table;
 

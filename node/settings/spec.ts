@@ -51,7 +51,7 @@ export const MiB = 1024 * KiB;
 export const GiB = 1024 * MiB;
 
 export const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
-export const nameAllowed = 'up to 63 letters, digits, dots, dashes and underscores, the first a letter or digit';
+export const nameAllowed = 'up to 63 letters, digits, dots, dashes and underscores, starting with a letter or digit';
 export const hostPattern = /^[A-Za-z0-9][A-Za-z0-9.:_-]*$|^::[0-9A-Fa-f:.]*$/;
 export const hostAllowed = 'a host name or an IP address';
 export const memberPattern =
@@ -118,13 +118,13 @@ export function allowedText(spec: KeySpec): string {
     case 'text':
       return spec.allowed;
     case 'list':
-      return `${spec.allowed}; at most ${spec.itemsMax}`;
+      return `${spec.allowed}; up to ${spec.itemsMax} entries`;
     case 'choice':
       return `one of ${spec.choices.join(', ')}`;
     case 'integer':
       return `an integer from ${spec.min} to ${spec.max}`;
     case 'bytes':
-      return `bytes from ${bytesText(spec.min)} to ${bytesText(spec.max)} (such as 2GiB)`;
+      return `a size from ${bytesText(spec.min)} to ${bytesText(spec.max)}, in bytes or with a unit such as MiB`;
     default:
       return spec satisfies never;
   }

@@ -1,122 +1,120 @@
 // Settings: streams, whose records are in a log and in segments of their own.
 
 import type { ClusterLimits } from '../../cluster/index.ts';
-import { bytes, common, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const streamSettings = {
-  'streams.cache.bytes': common(
-    bytes(64 * MiB, 0, 64 * GiB, 'memory for recent records of streams, once there are streams'),
-  ),
+  'streams.cache.bytes': bytes(64 * MiB, 0, 64 * GiB, 'The size of the in-memory cache for recent stream records. The memory is used only if streams exist.'),
   'streams.log.bytes': bytes(
     1 * GiB,
     16 * MiB,
     1024 * GiB,
-    'log of streams above which records are moved from its oldest files to segments, before there are enough for a whole segment',
+    'When the Raft log for streams exceeds this size, records are moved from its oldest files into segment files, even if they do not fill a complete segment.',
   ),
   'streams.groups.per.node': integer(
     1,
     1,
     64,
-    'Raft groups that take new streams, for each process of the nodes, once there are streams',
+    'The minimum number of Raft groups per process that accept new streams. The groups are created only once streams exist.',
   ),
-  'streams.group.bytes.max': bytes(64 * GiB, 1 * MiB, 1024 * GiB, 'a group with this many bytes takes no new streams'),
+  'streams.group.bytes.max': bytes(64 * GiB, 1 * MiB, 1024 * GiB, 'A Raft group that stores this much stream data is assigned no new streams.'),
   'streams.group.rate.max': bytes(
     16 * MiB,
     1 * KiB,
     16 * GiB,
-    'bytes a second, as a mean over ten minutes, at which a group takes no new streams',
+    'A Raft group whose write rate reaches this many bytes per second, averaged over ten minutes, is assigned no new streams.',
   ),
   'streams.close.milliseconds': integer(
     600_000,
     1_000,
     86_400_000,
-    'x-max-age removes records at most this often from a stream that grows slowly',
+    'The minimum interval at which x-max-age deletes expired records from a stream that grows slowly.',
   ),
   'streams.close.bytes.min': bytes(
     8 * MiB,
     1 * KiB,
     64 * MiB,
-    'fewer records of a group are written again in the log instead of becoming a segment early',
+    'The minimum size of a segment that is created early to free old log files. If a Raft group has less stream data than this, its records are rewritten to the log instead.',
   ),
   'streams.close.request.bytes': bytes(
     32 * MiB,
     1 * MiB,
     1 * GiB,
-    "records of a group become a segment early once the log keeps this much of other requests behind them, such as those of Redis's readers",
+    'A Raft group moves its stream records into a segment early when they force the log to retain this much data from other requests, such as Redis consumer group reads.',
   ),
   'streams.links.bytes.min': bytes(
     1 * MiB,
     0,
     64 * MiB,
-    "a stream with this many bytes in a segment may stay in the log's files, by hard links, instead of being written again; 0: none does",
+    'The minimum amount of data that a stream must have in a new segment for the segment to hard-link the Raft log files instead of copying the records. 0 disables hard links.',
   ),
   'streams.links.rate.min': bytes(
     16 * MiB,
     0,
     16 * GiB,
-    'bytes a second that the streams of a process must take for that',
+    'The minimum rate, in bytes per second, at which a process must be writing to streams for new segments to hard-link the Raft log files instead of copying the records.',
   ),
   'streams.links.waste.percent': integer(
     10,
     0,
     100,
-    'room in such files that no record needs, beside the needed room; above it records are copied out of them',
+    'The unused space allowed in log files that are hard-linked into stream segments, as a percentage of the used space. Above the limit, the remaining records are copied out so that the files can be deleted.',
   ),
   'streams.links.slack.bytes': bytes(
     256 * MiB,
     0,
     1024 * GiB,
-    'further such room, which retention leaves in the oldest files all the time',
+    'The unused space allowed in hard-linked log files in addition to streams.links.waste.percent. It covers the space that stream retention continually leaves unused in the oldest files.',
   ),
   'streams.links.free.bytes.min': bytes(
     2 * GiB,
     0,
     1024 * GiB,
-    'with less free room on the disk no hard links are made, because copying records out of their files takes room',
+    'Stream segments do not hard-link log files when free disk space is below this value, because copying the records out of those files later needs space.',
   ),
-  'streams.reads.max': integer(2, 1, 64, 'reads of segments at a time; each takes one of the threads for files'),
+  'streams.reads.max': integer(2, 1, 64, 'The maximum number of concurrent reads from stream segments. Each read occupies one file I/O thread.'),
   'streams.reads.spare.bytes': bytes(
     80 * MiB,
     0,
     1 * GiB,
-    "memory that is used again for answers to Kafka's consumers and for copying records into segments. What is not needed for ten seconds is freed; 0: none",
+    'The size of the buffer pool for Kafka fetch responses and for copying records into segments; 0 disables the pool. Buffers that are unused for ten seconds are freed.',
   ),
   'streams.scrub.rate': bytes(
     2 * MiB,
     0,
     1 * GiB,
-    'bytes per second of segments that are read to find damage early; 0: none',
+    'The rate, in bytes per second, at which the node rereads stream segments to detect corruption early. 0 disables these checks.',
   ),
   'streams.left.milliseconds': integer(
     600_000,
     1_000,
     30 * 86_400_000,
-    'records that only a leaving node may have count as lost once it has been silent for so long',
+    'If a node that is being removed from the cluster is unresponsive for this long, stream records that may exist only on that node are considered lost.',
   ),
   'streams.compaction.memory': bytes(
     32 * MiB,
     64 * KiB,
     4 * GiB,
-    'memory for the keys of a compacted stream while it is cleaned; with more keys that takes several passes',
+    'The memory limit for record keys while a stream is being compacted. If the keys do not fit, compaction takes several passes.',
   ),
   'streams.compaction.milliseconds': integer(
     10_000,
     1_000,
     86_400_000,
-    'how often a node looks for a compacted stream to clean',
+    'The interval at which a node checks for streams that need compaction.',
   ),
   'streams.search.milliseconds': integer(
     20_000,
     100,
     3_600_000,
-    'a search by time that takes longer gets an error, after which clients retry',
+    'The timeout for looking up a stream offset by timestamp. A lookup that times out returns an error, and the client retries.',
   ),
-  'streams.searches.max': integer(4, 1, 1_024, 'partitions that one connection searches by time at once'),
+  'streams.searches.max': integer(4, 1, 1_024, 'The maximum number of partitions in which one connection can look up offsets by timestamp concurrently.'),
   'streams.index.percent': integer(
     5,
     1,
     100,
-    'share of the time in which a process indexes segments for searches by time; at least 50 while a search lacks the index',
+    'The percentage of time that a process spends indexing stream segments for lookups by timestamp. It rises to at least 50 while a lookup needs an index that is not built yet.',
   ),
 } as const satisfies Table;
 

@@ -7,7 +7,7 @@ export const certificateField = (value: string, doc: string) =>
   text(
     value,
     new RegExp(`^(subject|common-name|(dns|email|uri)(:[0-9]{1,3})?)${value === '' ? '?' : ''}$`),
-    'subject, common-name, dns, email or uri; dns:1 is the second DNS name',
+    'subject, common-name, dns, email or uri, with an optional index (dns:1 selects the second DNS name)',
     doc,
   );
 
@@ -15,43 +15,39 @@ export const tlsSettings = {
   'tls.certificate.file': common(
     path(
       '',
-      "file with the node's certificate and its intermediate certificates; needed with a port for TLS, such as amqp.tls.port or http.tls.port",
+      "A file with the node's TLS certificate and any intermediate certificates. Required if a TLS port, such as amqp.tls.port or http.tls.port, is enabled.",
     ),
   ),
-  'tls.key.file': common(path('', 'file with the key of that certificate; needed with a port for TLS')),
+  'tls.key.file': common(path('', 'A file with the private key for the certificate in tls.certificate.file. Required if a TLS port is enabled.')),
   'tls.key.password': secret(
     '',
     /^[^\0]{0,1024}$/,
     'up to 1024 characters',
-    'passphrase of the key in tls.key.file, if it has one',
+    'The passphrase of the private key in tls.key.file, if the key is encrypted.',
   ),
-  'tls.key.password.file': path('', 'file with tls.key.password'),
-  'tls.ca.file': common(
-    path(
-      '',
-      'file with authorities that sign certificates of AMQP, Kafka, MQTT, STOMP and Redis clients; without it clients show none',
-    ),
+  'tls.key.password.file': path('', 'A file that contains the value of tls.key.password.'),
+  'tls.ca.file': path(
+    '',
+    'A file with the CA certificates that verify the certificates of AMQP, Kafka, MQTT, STOMP and Redis clients. If empty, the node does not request client certificates.',
   ),
   'tls.crl.file': path(
     '',
-    'file with lists of revoked certificates of clients (PEM), one from each authority of tls.ca.file; a list that is missing or out of date refuses its certificates',
+    "A PEM file with certificate revocation lists for client certificates, one list from each CA in tls.ca.file. If a CA's list is missing or expired, all certificates from that CA are rejected.",
   ),
-  'tls.clients': common(
-    choice(
-      'optional',
-      ['optional', 'required'],
-      'whether AMQP, Kafka, MQTT, STOMP and Redis clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
-    ),
+  'tls.clients': choice(
+    'optional',
+    ['optional', 'required'],
+    'Whether AMQP, Kafka, MQTT, STOMP and Redis clients that use TLS must present a certificate signed by a CA in tls.ca.file.',
   ),
   'tls.clients.depth': integer(
     100,
     0,
     255,
-    "maximum number of intermediate authorities in a client's certificate chain. Below 100, TLS sessions are not resumed",
+    "The maximum number of intermediate CAs in a client's certificate chain. A value below 100 disables TLS session resumption.",
   ),
   'tls.login.name': certificateField(
     'subject',
-    "the field of a client's certificate that names its user: the subject (CN=client,O=shop), its common name (client), or a subject alternative name",
+    'The field of a client certificate that provides the user name: the full subject (CN=client,O=shop), the common name (client), or a subject alternative name.',
   ),
-  'tls.version.min': choice('1.2', ['1.2', '1.3'], 'oldest version of TLS that clients may use'),
+  'tls.version.min': choice('1.2', ['1.2', '1.3'], 'The minimum TLS version that clients may use.'),
 } as const satisfies Table;
