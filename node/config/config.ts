@@ -91,12 +91,12 @@ function parseNodes(settings: Settings): ClusterNode[] | ConfigProblem {
       match?.[3] ?? match?.[4] ?? '',
       Number(match?.[5]),
     ];
-    if (port < 1 || port > 65535) return { key: 'cluster.nodes', allowed: `ports from 1 to 65535 (not ${port})` };
+    if (port < 1 || port > 65535) return { key: 'cluster.nodes', allowed: `a list with ports from 1 to 65535 (found ${port})` };
     if (nodes.some((other) => other.node === node || other.name === name)) {
-      return { key: 'cluster.nodes', allowed: `each number and each name only once (not "${item}" again)` };
+      return { key: 'cluster.nodes', allowed: `a list of unique node numbers and names ("${item}" reuses a number or name)` };
     }
     if (nodes.some((other) => other.address.host === host && other.address.port === port)) {
-      return { key: 'cluster.nodes', allowed: `an address only once (not ${host}:${port} again)` };
+      return { key: 'cluster.nodes', allowed: `a list of unique addresses (${host}:${port} appears more than once)` };
     }
     nodes.push({ node, name, address: { host, port } });
   }
@@ -114,20 +114,20 @@ function parseJoin(settings: Settings): JoinConfig | ConfigProblem | null {
   const contacts: Address[] = [];
   for (const item of settings['cluster.join']) {
     const address = parseAddress(item);
-    if (address === null) return { key: 'cluster.join', allowed: `ports from 1 to 65535 (not ${item})` };
+    if (address === null) return { key: 'cluster.join', allowed: `a list with ports from 1 to 65535 (found ${item})` };
     contacts.push(address);
   }
   const replaces = settings['cluster.replaces'];
   if (contacts.length === 0)
-    return replaces === '' ? null : { key: 'cluster.replaces', allowed: 'left out without cluster.join' };
+    return replaces === '' ? null : { key: 'cluster.replaces', allowed: 'omitted unless cluster.join is set' };
   if (settings['cluster.nodes'].length > 0)
     return {
       key: 'cluster.join',
-      allowed: 'left out where cluster.nodes is given: a node forms a cluster or joins one',
+      allowed: 'omitted when cluster.nodes is set, because a node either forms a new cluster or joins an existing one',
     };
-  if (settings['node.name'] === '') return { key: 'node.name', allowed: 'a name that no node of the cluster ever had' };
+  if (settings['node.name'] === '') return { key: 'node.name', allowed: 'set to a name that has never been used in the cluster that this node joins' };
   if (settings['node.number'] !== 0)
-    return { key: 'node.number', allowed: 'left out: the cluster gives a node that joins its number' };
+    return { key: 'node.number', allowed: 'omitted when cluster.join is set, because the cluster assigns the number' };
   return { contacts, replaces: replaces === '' ? null : replaces };
 }
 
@@ -141,7 +141,7 @@ function findSelf(settings: Settings, nodes: readonly ClusterNode[], joins: bool
   }
   const names = nodes.map((other) => `${other.node}=${other.name}`).join(', ');
   if (name === '' && node === 0) {
-    return { key: 'node.name', allowed: `one of the names in cluster.nodes: ${names} (or give node.number)` };
+    return { key: 'node.name', allowed: `one of the names in cluster.nodes: ${names} (or set node.number)` };
   }
   const self = nodes.find((other) => (name === '' ? other.node === node : other.name === name));
   if (self === undefined) {
@@ -170,13 +170,13 @@ export function withDerivedDefaults(settings: Settings, isGiven: (key: Key) => b
 
 /** Says which of the node's processes a port belongs to, and what else moves it. */
 const whoseText = ({ port, process }: ListenPort): string =>
-  process === undefined ? '' : `: process ${process} of this node has port ${port} (see process.port.step)`;
+  process === undefined ? '' : `: process ${process} of this node would use port ${port} (see process.port.step)`;
 
 /** Checks combinations of values that are valid alone, and returns all problems. */
 function checkTogether(settings: Settings, nodesCount: number, ports: readonly ListenPort[]): ConfigProblem[] {
   const problems: ConfigProblem[] = findSharedAddresses(ports).map(([first, second]) => ({
     key: second.key,
-    allowed: `another port than ${first.key}${whoseText(second)}`,
+    allowed: `different from ${first.key}${whoseText(second)}`,
   }));
   const must = (isFine: boolean, key: Key, allowed: string): void => {
     if (!isFine) problems.push({ key, allowed });
@@ -184,40 +184,40 @@ function checkTogether(settings: Settings, nodesCount: number, ports: readonly L
   must(
     nodesCount < 2 || settings['cluster.secret'] !== '',
     'cluster.secret',
-    'the same 16 or more characters on every node, as the cluster has several nodes',
+    'set to the same 16 or more characters on every node, because the cluster has several nodes',
   );
   must(
     settings['node.processes'] === '1' || settings['cluster.secret'] !== '',
     'cluster.secret',
-    '16 or more characters, as node.processes is given: the processes of a node know each other by it',
+    "16 or more characters when node.processes is not 1, because a node's processes use it to authenticate each other",
   );
   for (const { key, port } of ports)
-    must(port <= 65_535, key, `lower: one of the node's processes would have port ${port}`);
+    must(port <= 65_535, key, `lower, because one of the node's processes would need port ${port}`);
   for (const { hosts, hostKey } of ports) must(hosts.length > 0, hostKey, 'at least one address');
   for (const { key: portKey } of doorPorts(settings).filter(({ hasTls, port }) => hasTls && port !== 0))
     for (const key of ['tls.certificate.file', 'tls.key.file'] as const)
-      must(settings[key] !== '', key, `a path, as ${portKey} is given`);
+      must(settings[key] !== '', key, `set, because ${portKey} is enabled`);
   const audit = settings['audit.bytes.max'];
-  must(audit === 0 || audit >= 8 * 1024 * 1024, 'audit.bytes.max', 'at least 8MiB, or 0');
+  must(audit === 0 || audit >= 8 * 1024 * 1024, 'audit.bytes.max', 'at least 8MiB, or 0 to disable the audit log');
   if (settings['peer.tls.mode'] !== 'off')
     for (const key of ['peer.tls.certificate.file', 'peer.tls.key.file', 'peer.tls.ca.file'] as const)
-      must(settings[key] !== '', key, 'a path, as peer.tls.mode is not off');
+      must(settings[key] !== '', key, 'set, because peer.tls.mode is not off');
   const ofConnections = doors.filter(({ kind }) => kind === 'connections').flatMap((door) => door.ports(settings));
   const hasTls = ofConnections.some((port) => port.hasTls && port.port !== 0);
   const demands = hasTls && settings['tls.clients'] === 'required';
-  must(!demands || settings['tls.ca.file'] !== '', 'tls.ca.file', 'a path, as tls.clients is required');
+  must(!demands || settings['tls.ca.file'] !== '', 'tls.ca.file', 'set, because tls.clients = required');
   if (settings['auth.backends'].includes('oauth2')) {
     const { 'oauth.issuer': issuer, 'oauth.jwks.uri': keys, 'oauth.signing.keys': files } = settings;
     const isNamed = settings['oauth.resource.server.id'] !== '';
-    must(isNamed, 'oauth.resource.server.id', 'the name that tokens for this cluster have as their audience');
+    must(isNamed, 'oauth.resource.server.id', "set to the audience (aud) of this cluster's tokens, because auth.backends includes oauth2");
     const hasKeys = issuer !== '' || keys !== '' || files.length > 0;
-    must(hasKeys, 'oauth.issuer', "the provider's address, as auth.backends has oauth2 (or give oauth.jwks.uri)");
+    must(hasKeys, 'oauth.issuer', "set to the provider's URL, because auth.backends includes oauth2 (or set oauth.jwks.uri)");
   }
   for (const key of ['proxies.tcp', 'proxies.http'] as const) must(settings[key].every(isNetwork), key, networkAllowed);
   const pattern = createPattern(settings['password.pattern']);
-  must(typeof pattern !== 'string', 'password.pattern', 'a regular expression that RE2 knows');
+  must(typeof pattern !== 'string', 'password.pattern', 'a regular expression in RE2 syntax');
   const hasHttp = settings['http.port'] !== 0 || settings['http.tls.port'] !== 0;
-  must(hasHttp, 'http.tls.port', 'a port, as http.port is 0: commands and health checks need one of the two');
+  must(hasHttp, 'http.tls.port', 'set when http.port is 0, because warren commands and health checks need an HTTP or HTTPS port');
   must(settings['auth.backends'].length > 0, 'auth.backends', 'internal, oauth2 or both');
   for (const [low, factor, high] of ratios)
     must(
@@ -281,7 +281,7 @@ export function resolveConfig(
   const address = settings['peer.address'] === '' ? self.address : parseAddress(settings['peer.address']);
   if (address === null) problems.push({ key: 'peer.address', allowed: 'HOST:PORT with a port from 1 to 65535' });
   else if (join !== null && isWildcardHost(address.host))
-    problems.push({ key: 'peer.address', allowed: `given as HOST:PORT, because nobody can call ${address.host}` });
+    problems.push({ key: 'peer.address', allowed: `set to HOST:PORT, because other nodes cannot connect to ${address.host}` });
   if (problems.length > 0 || address === null) return problems;
   return {
     settings,

@@ -17,7 +17,7 @@ export function readLines(content: string): Lines {
   if (/^(\s|%.*)*\[/.test(content))
     return {
       ok: false,
-      error: "is in Erlang's format, as RabbitMQ's advanced.config: only lines of rabbitmq.conf are understood",
+      error: "uses the Erlang format of RabbitMQ's advanced.config, which is not supported. Use key = value lines, as in rabbitmq.conf",
     };
   const lines = content.split(/\r\n|\r|\n/);
   return { ok: true, value: lines.flatMap((line, at) => readLine(line.trim(), at + 1) ?? []) };
@@ -27,8 +27,8 @@ function readLine(line: string, number: number): Line | null {
   if (line === '' || line.startsWith('#')) return null;
   const equals = line.indexOf('=');
   if (/^include\s/.test(line) && equals < 0)
-    return { number, problem: 'other files are not included: copy their lines into this one' };
-  if (equals < 0) return { number, problem: 'must be "key = value", a comment that begins with #, or empty' };
+    return { number, problem: 'include is not supported. Copy the contents of the included files into this file' };
+  if (equals < 0) return { number, problem: 'must be "key = value", a comment that begins with #, or an empty line' };
   const text = line.slice(equals + 1).trim();
   if (text.startsWith("'''")) return { number, problem: 'a value must be on one line, without triple quotes' };
   return { number, key: line.slice(0, equals).trim(), text };

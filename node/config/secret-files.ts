@@ -13,7 +13,7 @@ const ofContainers = /^(\/var)?\/run\/secrets\//;
 export function secretFilesWarning(paths: Iterable<string>): string | null {
   const open = [...new Set(paths)].filter((path) => path !== '' && othersCanRead(path));
   if (open.length === 0) return null;
-  return `every user of this machine can read files with secrets: chmod o-rwx ${open.map(quoted).join(' ')}`;
+  return `files that contain secrets are readable by all users of this machine. To fix this, run: chmod o-rwx ${open.map(quoted).join(' ')}`;
 }
 
 function othersCanRead(path: string): boolean {

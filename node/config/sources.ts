@@ -75,7 +75,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   for (const [key, { value, source }] of given) {
     const parsed = parseValue(key, value);
     // Node.js replaces invalid UTF-8 in flags and variables by this character, which would change a password.
-    if (value.includes('\ufffd')) reader.problems.push(`${key} (${source}): has a character that is not UTF-8`);
+    if (value.includes('\ufffd')) reader.problems.push(`${key} (${source}): contains a character that is not valid UTF-8`);
     else if (parsed.ok) settings[key] = parsed.value;
     else reader.problems.push(`${key} = ${shown(key, value)} (${source}): must be ${parsed.allowed}`);
   }
@@ -108,7 +108,7 @@ function notesOfSecretFiles(files: ReadonlySet<string>, settings: Settings): Not
 function notesOfProcesses({ processes }: NodeConfig): Note[] {
   const processors = countProcessors();
   if (processes === 1 || processes <= processors) return [];
-  const text = `node.processes = ${processes}, but this node may use ${processors === 1 ? 'one processor' : `${processors} processors`}: more processes than that make it slower`;
+  const text = `node.processes = ${processes}, but this node can use only ${processors === 1 ? '1 CPU core' : `${processors} CPU cores`}. Running more processes than cores slows the node down`;
   return [{ text, details: {} }];
 }
 
@@ -118,7 +118,7 @@ function notesOfKafkaVariables(environment: ConfigSources['environment']): Note[
     key === undefined ? name : `${name} (use ${environmentName(key)})`,
   );
   if (variables.length === 0) return [];
-  return [{ text: `these variables of Kafka have no effect here: ${variables.join(', ')}`, details: {} }];
+  return [{ text: `Warren ignores these Kafka environment variables: ${variables.join(', ')}`, details: {} }];
 }
 
 function fail(problems: readonly string[]): ConfigResult {
@@ -167,7 +167,7 @@ class Reader {
     for (let at = 0; at < flags.length; at++) {
       const flag = flags[at] ?? '';
       if (!flag.startsWith('--') || flag === '--') {
-        this.problems.push(`unexpected argument "${flag}": settings are given as --key value`);
+        this.problems.push(`unexpected argument "${flag}": specify settings as --key value`);
         continue;
       }
       const equals = flag.indexOf('=');
@@ -175,7 +175,7 @@ class Reader {
       const value = equals < 0 ? flags[++at] : flag.slice(equals + 1);
       const key = findKey(name);
       if (name !== 'config' && key === null) this.problems.push(unknownKey(name, `flag --${name}`));
-      else if (value === undefined) this.problems.push(`flag --${name}: a value must follow`);
+      else if (value === undefined) this.problems.push(`flag --${name}: requires a value`);
       else if (key === null) configFile = value;
       else {
         this.#give(values, key, value, `flag --${name}`);
@@ -185,7 +185,7 @@ class Reader {
     if (secrets.length > 0) {
       const ways = secrets.map((key) => `${key}.file or ${environmentName(key)}`).join(', ');
       this.notes.push({
-        text: `every user of this machine can read the secrets among the flags: use ${ways}`,
+        text: `secrets passed as flags are visible to all users of this machine. Use ${ways} instead`,
         details: {},
       });
     }
@@ -202,7 +202,7 @@ class Reader {
       const before = key === undefined ? undefined : values.get(key);
       // The former name of a setting beside the present one.
       if (before !== undefined && before.written !== value)
-        this.problems.push(`${key} (${source}): already given at ${before.source}`);
+        this.problems.push(`${key} (${source}): already set by ${before.source}`);
       else if (key !== undefined) this.#give(values, key, value, source);
       else this.problems.push(unknownKey(name.slice('WARREN_'.length).toLowerCase().replaceAll('_', '.'), source));
     }
@@ -255,7 +255,7 @@ class Reader {
     if (key !== null) this.#give(values, key, text, source, line.number);
     else if (isRabbitKey(name) && !(isOfKafka && isKafkaKey(name)))
       entries.push({ key: name, text, line: line.number });
-    else if (variable) this.problems.push(`${name} (${source}): is written ${variable} in a file`);
+    else if (variable) this.problems.push(`${name} (${source}): is an environment variable name. In a config file, use ${variable}`);
     else this.problems.push(unknownKey(name, source));
   }
 
@@ -277,23 +277,23 @@ class Reader {
       if (before === undefined) values.set(key, given);
       else if (before.value !== value) {
         const [first, second] = before.line < given.line ? [before, given] : [given, before];
-        this.problems.push(`${key} (${path} line ${second.line}): already given at ${first.source}`);
+        this.problems.push(`${key} (${path} line ${second.line}): already set by ${first.source}`);
       }
     }
     if (unused.length > 0)
-      this.notes.push({ text: `${path} has keys of RabbitMQ that have no effect here`, details: { keys: unused } });
+      this.notes.push({ text: `${path} contains RabbitMQ settings that have no effect in Warren`, details: { keys: unused } });
   }
 
   /** `line`: of the config file; 0: from elsewhere. */
   #give(values: Values, key: Key, text: string, source: string, line = 0): void {
     const before = values.get(key);
     if (before !== undefined && line > 0) {
-      this.problems.push(`${key} (${source}): already given at ${before.source}`);
+      this.problems.push(`${key} (${source}): already set by ${before.source}`);
       return;
     }
     const { value, surprise } = readWritten(key, text, line > 0);
     if (key === 'default.password' && isTemplate(value)) {
-      this.problems.push(`${key} (${source}): nothing has replaced the variable in it, and its name is no password`);
+      this.problems.push(`${key} (${source}): the value is an unexpanded variable reference. Set it to the actual password`);
       return;
     }
     if (surprise !== null) this.notes.push({ text: `${key} (${source}): ${surprise}`, details: {} });
@@ -307,7 +307,7 @@ class Reader {
       if (key === null || !isSecret(key) || path === '') continue;
       const before = values.get(key);
       if (before === undefined) this.#giveFile(values, key, path, source);
-      else this.problems.push(`${name} (${source}): ${key} is already given at ${before.source}`);
+      else this.problems.push(`${name} (${source}): ${key} is already set by ${before.source}`);
     }
   }
 
@@ -359,7 +359,7 @@ function inFormerFolder(config: NodeConfig, given: Values, notes: readonly Note[
   const former = resolve(written, config.name);
   if ((written === value && inHome(value) === value) || existsSync(config.dataFolder) || !existsSync(former))
     return { config, notes };
-  const text = `the data is in a folder with an odd name: stop the node and rename the folder`;
+  const text = 'the name of the data directory includes a literal quote, comment, newline or ~ from data.folder. Stop the node and rename the directory';
   return {
     config: { ...config, dataFolder: former },
     notes: [...notes, { text, details: { folder: former, to: config.dataFolder } }],
@@ -375,12 +375,12 @@ const isOnlyOfKafka = (name: string): boolean => findKey(name) === null && !isRa
 
 function unknownKey(name: string, source: string): string {
   const counterpart = counterparts.get(name);
-  if (counterpart !== undefined) return `${name} (${source}): is a setting of Kafka, use ${counterpart}`;
+  if (counterpart !== undefined) return `${name} (${source}): is a Kafka setting. Use ${counterpart} instead`;
   const near = nearest(name, [...Object.keys(keys), ...formerNames.keys(), ...rabbitKeys]);
   if (near !== null) return `unknown key "${name}" (${source}): did you mean ${findKey(near) ?? near}?`;
-  if (isKafkaKey(name)) return `${name} (${source}): is a setting of Kafka that Warren's nodes lack, remove it`;
+  if (isKafkaKey(name)) return `${name} (${source}): is a Kafka setting that Warren does not support. Remove it`;
   const family = Object.keys(keys).filter((key) => key.split('.')[0] === name.split('.')[0]);
-  const hint = family.length > 0 ? `known are ${family.join(', ')}` : '"warren node --help all" lists all keys';
+  const hint = family.length > 0 ? `similar keys are ${family.join(', ')}` : '"warren node --help all" lists all keys';
   return `unknown key "${name}" (${source}): ${hint}`;
 }
 
@@ -396,11 +396,11 @@ export function nodeHelp(shows: 'essential' | 'all' = 'essential'): string {
   const head = [
     'usage: warren node [--config FILE] [--KEY VALUE]...',
     '',
-    'Runs one node until SIGTERM or SIGINT. A setting is taken from the first of these places that has it:',
+    'Runs one node until SIGTERM or SIGINT. Settings are read from these sources, in order of precedence:',
     '  1. a flag: --amqp.port 5672',
     '  2. an environment variable: WARREN_AMQP_PORT=5672',
-    '  3. the file that --config or WARREN_CONFIG names: lines "amqp.port = 5672", comments begin with #',
-    '  4. its default, shown below',
+    '  3. the config file (--config or WARREN_CONFIG), with lines such as "amqp.port = 5672" and # comments',
+    '  4. the default value, shown below',
     '',
   ];
   if (shows === 'all') {
@@ -413,12 +413,12 @@ export function nodeHelp(shows: 'essential' | 'all' = 'essential'): string {
     ...essentialKeys.map(keyHelp),
     '',
     `"warren node --help all" shows the other ${rest} settings, by topic: other ports, TLS, limits, disk, timeouts.`,
-    'A node that joins a running cluster: see "warren cluster --help".',
+    'To add a node to a running cluster, see "warren cluster --help".',
   ].join('\n');
 }
 
 function keyHelp(name: string): string {
   const key = name as Key;
   const value = valueText(key, defaultSettings()[key]);
-  return `  ${key}${value === '' ? '' : ` = ${value}`}\n      ${keys[key].doc}\n      ${allowedText(keys[key])}`;
+  return `  ${key}${value === '' ? '' : ` = ${value}`}\n      ${keys[key].doc}\n      Allowed values: ${allowedText(keys[key])}`;
 }

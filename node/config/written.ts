@@ -34,12 +34,12 @@ function readSecret(key: Key, whole: string, isLine: boolean, hadLineEnd: boolea
   if (unquoted(whole) !== null)
     return isLine && !quotedSecrets.has(key)
       ? { value: unquoted(whole)!, surprise: null }
-      : { value: whole, surprise: 'its quotes belong to it' };
+      : { value: whole, surprise: 'the quotes are treated as part of the secret' };
   if (/\s#|^#\s/.test(whole))
     return parseValue(key, whole).ok
-      ? { value: whole, surprise: 'its # and what follows belong to it. Comments need a line of their own' }
+      ? { value: whole, surprise: 'the # and the text after it are treated as part of the secret. Put comments on a separate line' }
       : { value: withoutComment(whole), surprise: null };
-  return { value: whole, surprise: hadLineEnd ? 'the line end behind it does not belong to it' : null };
+  return { value: whole, surprise: hadLineEnd ? 'the trailing newline was removed from the secret' : null };
 }
 
 const withoutComment = (text: string): string => text.replace(/(^|\s+)#.*$/s, '');

@@ -12,10 +12,10 @@ import {
   unused,
 } from './rule.ts';
 
-const ofBackend = unused('it belongs to an authentication backend, and the cluster keeps users itself');
-const wholeRights = only(['.*'], 'the first user may do everything. definitions.file makes users that may less');
+const ofBackend = unused('Warren does not support this authentication backend and stores users in the cluster');
+const wholeRights = only(['.*'], 'the default user always has full permissions. Use definitions.file to create users with fewer permissions');
 const byDefinitions = (what: string) =>
-  unsupported(`Warren adds no ${what} to new virtual hosts. Create them with definitions.file or the management API`);
+  unsupported(`Warren does not add default ${what} to new virtual hosts. Create them with definitions.file or the management API`);
 
 const anonymous = 'ANONYMOUS';
 const noGuest = ['amqp.anonymous.guest', 'off'] as const;
@@ -53,20 +53,20 @@ const mechanisms: Rule = (value, others) => {
   if (known.length === 0) return { error: 'must be one of PLAIN, AMQPLAIN, EXTERNAL' };
   if (value === anonymous && others.value('anonymous_login_user') === undefined)
     return {
-      unused: 'clients of AMQP 0-9-1 without name and password are let in where anonymous_login_user names their user',
+      unused: 'anonymous AMQP 0-9-1 clients can log in only if anonymous_login_user is set',
     };
   if (value === anonymous) return same;
-  if (!known.includes(value)) return { unused: 'Warren has the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
+  if (!known.includes(value)) return { unused: 'Warren supports only the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
   const listed = ['amqp.login.mechanisms', known.join(',')] as const;
   return { sets: others.family('auth_mechanisms.').includes(anonymous) ? [listed] : [listed, noGuest] };
 };
 
 const tags: Rule = (value, others, tag) => {
   if (others.value('default_user_tags.administrator') !== 'true')
-    return { error: 'the first user is an administrator. definitions.file makes users that may less' };
+    return { error: 'the default user is always an administrator. Use definitions.file to create users with other tags' };
   return tag === 'administrator' || value === 'false'
     ? same
-    : { unused: 'the first user is an administrator, and nothing else' };
+    : { unused: 'the default user has only the administrator tag' };
 };
 
 export const accessRules: Rules = {
@@ -79,13 +79,13 @@ export const accessRules: Rules = {
   ssl_cert_login_from: certificateField('tls.login.name', ''),
   ssl_cert_login_san_type: alternativeNameType,
   ssl_cert_login_san_index: () => same,
-  'credentials_obfuscation.': unused('it configures how Erlang keeps passwords in memory'),
+  'credentials_obfuscation.': unused('Warren does not run on Erlang, so it does not use Erlang credential obfuscation'),
   password_hashing_module: unused('passwords are stored as scrypt hashes'),
   'credential_validator.validation_backend': only(
     ['accept_everything', 'min_password_length', 'password_regexp'].map(
       (name) => `rabbit_credential_validator_${name}`,
     ),
-    'Warren loads no plugins. Use password.length.min and password.pattern',
+    'Warren does not support plugins. Use password.length.min and password.pattern',
   ),
   'credential_validator.min_length': to('password.length.min'),
   'credential_validator.regexp': to('password.pattern'),
@@ -109,7 +109,7 @@ export const accessRules: Rules = {
   'definitions.local.path': to('definitions.file'),
   'definitions.import_backend': only(
     ['local_filesystem', 'local', 'rabbit_definitions_import_local_filesystem'],
-    'fetch the definitions before the start, and name the file with definitions.file',
+    'Warren imports only local files. Download the definitions before the node starts, and set definitions.file to their path',
   ),
-  'definitions.': unused('definitions come from a file, which is read when it has changed'),
+  'definitions.': unused('Warren imports definitions from a local file whenever the file changes'),
 };

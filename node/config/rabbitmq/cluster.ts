@@ -17,25 +17,25 @@ import {
   unused,
 } from './rule.ts';
 
-const replicated = 'every durable queue is replicated, and survives the loss of a minority of nodes';
-const ownRaft = 'Warren stores and replicates in its own way: see its settings for disk and replication';
-const inMemory = 'messages are on disk, and each buffer in memory has a limit of its own';
-const ofVhosts = 'virtual hosts have limits (vhost-limits in the management API), the cluster has none to set';
-const noTags = 'nodes and clusters have a name, and no tags';
+const replicated = 'every durable queue is replicated and survives the loss of a minority of nodes';
+const ownRaft = 'Warren has its own storage and replication, which its disk and replication settings configure';
+const inMemory = 'Warren stores messages on disk and limits each memory buffer separately';
+const ofVhosts = 'Warren supports these limits only per virtual host (vhost-limits in the management API)';
+const noTags = 'Warren does not support node or cluster tags';
 
-const ownList = 'write cluster.nodes = 1=n1@host1:25672,…, with node.name and cluster.secret';
+const ownList = 'Set cluster.nodes (such as 1=n1@host1:25672,…), node.name and cluster.secret';
 
 /** A node that starts alone, though it was meant to be one of several, would take messages that the others never see. */
 function formation(others: Others): Reading {
   if ((others.given('cluster.nodes') ?? others.given('cluster.join')) !== undefined) return same;
   const backend = others.value('cluster_formation.peer_discovery_backend') ?? 'classic_config';
   if (!backend.endsWith('classic_config'))
-    return { error: `names nodes in RabbitMQ's way, and this one would start alone: ${ownList}` };
+    return { error: `Warren does not support this peer discovery backend, so the node would start without its cluster. ${ownList}` };
   // Sorted, because the files of the nodes may list them in different orders.
   const hosts = others.family('cluster_formation.classic_config.nodes.').map(hostOf).sort();
   if (hosts.length < 2) return same;
   if (new Set(hosts).size < hosts.length)
-    return { error: `names several nodes on one host, and not their ports: ${ownList}` };
+    return { error: `lists several nodes on the same host, so Warren cannot determine their ports. ${ownList}` };
   return clusterOf(hosts, others);
 }
 
@@ -62,41 +62,41 @@ export const clusterRules: Rules = {
   cluster_name: to('cluster.name'),
   'cluster_formation.peer_discovery_backend': member,
   'cluster_formation.classic_config.nodes.': member,
-  'cluster_formation.': unused('cluster.nodes or cluster.join name the nodes'),
-  cluster_partition_handling: unused('a minority of nodes confirms nothing, and needs no choice'),
-  'cluster_partition_handling.': unused('a minority of nodes confirms nothing, and needs no choice'),
+  'cluster_formation.': unused('Warren finds the other nodes through cluster.nodes or cluster.join'),
+  cluster_partition_handling: unused('Warren needs no partition handling strategy, because a minority of nodes never confirms messages'),
+  'cluster_partition_handling.': unused('Warren needs no partition handling strategy, because a minority of nodes never confirms messages'),
   'cluster_tags.': unused(noTags),
   'node_tags.': unused(noTags),
   cluster_keepalive_interval: unused(ownRaft),
   net_ticktime: unused(ownRaft),
-  'distribution.': unused('peer.port is the port for other nodes'),
-  'erlang.': unused('a node runs on Node.js'),
+  'distribution.': unused('use peer.port to set the port for connections between nodes'),
+  'erlang.': unused('Warren runs on Node.js, not on Erlang'),
   mnesia_table_loading_retry_: unused(ownRaft),
   'metadata_store.': unused(ownRaft),
   'raft.': unused(ownRaft),
   'quorum_queue.': unused(ownRaft),
   'classic_queue.': unused(ownRaft),
   mirroring_sync_: unused(replicated),
-  queue_master_locator: unused('leaders are spread over the nodes'),
-  queue_leader_locator: unused('leaders are spread over the nodes'),
+  queue_master_locator: unused('Warren spreads queue leaders across the nodes automatically'),
+  queue_leader_locator: unused('Warren spreads queue leaders across the nodes automatically'),
   'quorum_queue.property_equivalence.relaxed_checks_on_redeclaration': only(
     ['false'],
-    'a declaration must name the type that its queue has. Classic queues are replicated too, so declare the queue with the type that its clients use',
+    'a declaration must specify the type of the existing queue. Classic queues are replicated too, so declare the queue with the type that its clients use',
   ),
   default_queue_type: (value) =>
     value === 'classic' || value === 'quorum'
       ? { sets: [['default.queue.type', value]] }
-      : { error: 'must be classic or quorum: set any other default_queue_type on the virtual host' },
+      : { error: 'must be classic or quorum. For another type, set default_queue_type on the virtual host' },
   'queue_types.': unused(replicated),
-  'exchange_types.': unused('all types of exchanges are always on'),
-  'deprecated_features.': unused('nothing of Warren waits to be removed'),
+  'exchange_types.': unused('all exchange types are always enabled'),
+  'deprecated_features.': unused('Warren has no deprecated features'),
   queue_index_embed_msgs_below: unused(ownRaft),
   message_store_shutdown_timeout: unused(ownRaft),
   'message_interceptors.': interceptor,
-  'channel_interceptor.': unused('Warren has no plugins'),
-  vhost_restart_strategy: unused('a virtual host cannot fail alone'),
-  'runtime_parameters.': unused('http.value.bytes.max limits each'),
-  prevent_startup_if_node_was_reset: unused('the other nodes refuse one that has lost its data'),
+  'channel_interceptor.': unused('Warren does not support plugins'),
+  vhost_restart_strategy: unused('virtual hosts do not fail or restart individually in Warren'),
+  'runtime_parameters.': unused('http.value.bytes.max limits the size of each runtime parameter'),
+  prevent_startup_if_node_was_reset: unused('the cluster always rejects a node that has lost its data'),
 
   max_message_size: size('amqp.message.bytes.max'),
   // RabbitMQ's users write a year or more to turn the timeout off.
@@ -105,19 +105,19 @@ export const clusterRules: Rules = {
       Number(value) >= 2 ** 31 ? 'infinity' : value,
       ...more,
     ),
-  consumer_disconnected_timeout: unused('what a dead node held is free as soon as it is fenced'),
+  consumer_disconnected_timeout: unused('unacknowledged messages on a failed node are requeued as soon as the cluster treats that node as dead'),
   vhost_max: unused(ofVhosts),
   cluster_queue_limit: unused(ofVhosts),
   cluster_exchange_limit: unused(ofVhosts),
 
   'disk_free_limit.absolute': size('disk.free.bytes.min', MiB),
-  'disk_free_limit.relative': unused('disk.free.bytes.min gives the free space in bytes'),
+  'disk_free_limit.relative': unused('use disk.free.bytes.min to set the minimum free disk space in bytes'),
   vm_memory_: unused(inMemory),
   total_memory_available_override_value: unused(inMemory),
   memory_monitor_interval: unused(inMemory),
-  background_gc_: unused('a node runs on Node.js'),
-  hipe_compile: unused('a node runs on Node.js'),
-  delegate_count: unused('a node runs on Node.js'),
-  default_worker_pool_size: unused('a node runs on Node.js'),
-  'sysmon_handler.': unused('a node runs on Node.js'),
+  background_gc_: unused('Warren runs on Node.js, not on Erlang'),
+  hipe_compile: unused('Warren runs on Node.js, not on Erlang'),
+  delegate_count: unused('Warren runs on Node.js, not on Erlang'),
+  default_worker_pool_size: unused('Warren runs on Node.js, not on Erlang'),
+  'sysmon_handler.': unused('Warren runs on Node.js, not on Erlang'),
 };

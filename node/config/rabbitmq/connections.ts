@@ -44,9 +44,9 @@ const secureListener: Rule = (value, others) => {
   return { sets: [...reading.sets, ...hosts.map(([, host]) => ['amqp.host', host] as const)] };
 };
 
-const tuned = 'a node tunes its sockets itself';
-const ownTls = "Node.js's own choice of ciphers and options of TLS counts";
-const inFiles = 'name files: ssl_options.cacertfile, ssl_options.certfile, ssl_options.keyfile';
+const tuned = 'Warren tunes its sockets automatically';
+const ownTls = 'Warren uses the default ciphers and TLS options of Node.js';
+const inFiles = 'put certificates and keys in files, and set ssl_options.cacertfile, ssl_options.certfile and ssl_options.keyfile';
 
 /** For `verify_none` RabbitMQ does not ask clients for a certificate. */
 const authority: Rule = (value, others) =>
@@ -54,14 +54,14 @@ const authority: Rule = (value, others) =>
 
 const clientsMust: Rule = (value, others, rest) =>
   value === 'true' && others.value('ssl_options.verify') === 'verify_none'
-    ? { error: 'contradicts ssl_options.verify = verify_none, with which clients show no certificate' }
+    ? { error: 'contradicts ssl_options.verify = verify_none, which disables client certificates' }
     : word('tls.clients', { true: 'required', false: 'optional' })(value, others, rest);
 
 /** Clients may use a newer version in any case, and none before 1.2. */
 const version: Rule = (_, others) => {
   const versions = others.family('ssl_options.versions.');
   if (!versions.some((name) => name === 'tlsv1.2' || name === 'tlsv1.3'))
-    return { error: 'must include tlsv1.2 or tlsv1.3: Warren supports no earlier version of TLS' };
+    return { error: 'must include tlsv1.2 or tlsv1.3: Warren does not support earlier TLS versions' };
   return { sets: [['tls.version.min', versions.every((name) => name === 'tlsv1.3') ? '1.3' : '1.2']] };
 };
 
@@ -84,7 +84,7 @@ export function certificateRules(prefix: string): Rules {
       if (owner === prefix) return { sets: [[key, value]] };
       if (others.value(`${owner}.${name}`) === value) return same;
       return {
-        error: `differs from ${owner}.${name}, but all ports of a node share one certificate: use one that has all their host names`,
+        error: `differs from ${owner}.${name}, but all ports of a node share one certificate. Use a certificate that covers all of their host names`,
       };
     };
   return {
@@ -99,7 +99,7 @@ const proxyProtocol: Rule = (value, others) =>
     ? same
     : {
         error:
-          'needs the addresses of the load balancers in proxies.tcp: Warren accepts the PROXY protocol only from them',
+          'requires proxies.tcp to list your load balancers, because Warren accepts the PROXY protocol only from those addresses',
       };
 
 export const connectionRules: Rules = {
@@ -113,7 +113,7 @@ export const connectionRules: Rules = {
   'tcp_listen_options.': unused(tuned),
   'socket_writer.': unused(tuned),
   proxy_protocol: proxyProtocol,
-  reverse_dns_lookups: usually(['false'], 'clients are shown by their addresses'),
+  reverse_dns_lookups: usually(['false'], 'Warren always shows clients by IP address'),
 
   'ssl_options.cacertfile': authority,
   'ssl_options.certfile': to('tls.certificate.file'),
@@ -124,15 +124,15 @@ export const connectionRules: Rules = {
   'ssl_options.fail_if_no_peer_cert': clientsMust,
   'ssl_options.depth': to('tls.clients.depth'),
   'ssl_options.versions.': version,
-  'ssl_options.crl_check': only(['false'], 'name a file with the lists in tls.crl.file'),
-  'ssl_options.crl_sources.': unsupported('name a file with the revocation lists in tls.crl.file'),
+  'ssl_options.crl_check': only(['false'], 'set tls.crl.file to a file with the certificate revocation lists'),
+  'ssl_options.crl_sources.': unsupported('set tls.crl.file to a file with the certificate revocation lists'),
   'ssl_options.cert': unsupported(inFiles),
   'ssl_options.cacerts.': unsupported(inFiles),
   'ssl_options.key.': unsupported(inFiles),
-  ssl_options: usually(['none'], 'it is said by the keys that begin so'),
+  ssl_options: usually(['none'], 'use the individual ssl_options.* keys to configure TLS'),
   'ssl_options.': unused(ownTls),
   ssl_allow_poodle_attack: unused(ownTls),
-  ssl_handshake_timeout: unused('amqp.handshake.milliseconds limits the whole time until a client is in'),
+  ssl_handshake_timeout: unused('amqp.handshake.milliseconds limits the entire handshake, including TLS and login'),
 
   handshake_timeout: limit('amqp.handshake.milliseconds', '600000'),
   heartbeat: to('amqp.heartbeat.seconds'),
@@ -142,14 +142,14 @@ export const connectionRules: Rules = {
   max_channels_per_connection: limit('amqp.channels.max', '65535', ['0', 'infinity']),
   max_connections: limit('amqp.connections.max', '1000000'),
   connection_max: limit('amqp.connections.max', '1000000'),
-  ranch_connection_max: unused('max_connections limits them'),
+  ranch_connection_max: unused('use max_connections to limit the number of connections'),
   consumer_max_per_channel: limit('amqp.consumers.max', '1000000'),
-  channel_max_per_node: usually(['infinity'], 'only the channels of one connection have a limit'),
-  'amqp1_0.': unused('AMQP 1.0 is always on, with the settings amqp.*'),
-  session_max_per_connection: unused('amqp.channels.max limits sessions too'),
-  link_max_per_session: unused('amqp.links.max limits the links of a whole connection'),
-  'amqp_client.': unused('nodes are no clients'),
-  'amqp10_client.': unused('nodes are no clients'),
+  channel_max_per_node: usually(['infinity'], 'Warren limits channels only per connection'),
+  'amqp1_0.': unused('AMQP 1.0 is always enabled, and the amqp.* settings configure it'),
+  session_max_per_connection: unused('amqp.channels.max also limits the number of sessions per connection'),
+  link_max_per_session: unused('amqp.links.max limits the number of links per connection instead'),
+  'amqp_client.': unused('Warren does not use the Erlang AMQP client libraries'),
+  'amqp10_client.': unused('Warren does not use the Erlang AMQP client libraries'),
 };
 
 /** The rules for the listeners and sockets of a plugin. */
@@ -164,7 +164,7 @@ export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
           (one) => address.exec(one ?? '')?.[2],
         );
         if (given !== undefined && given !== first)
-          return { error: `names a second port, and Warren has only ${own}.port: use one port on all addresses` };
+          return { error: `specifies a second port, but Warren supports only one (${own}.port). Use the same port on all addresses` };
         return listener(value, `${own}.port`, `${own}.host`);
       },
     };
@@ -176,6 +176,6 @@ export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
     [`${plugin}.num_acceptors.`]: unused(tuned),
     [`${plugin}.tcp_listen_options`]: unused(tuned),
     [`${plugin}.tcp_listen_options.`]: unused(tuned),
-    [`${plugin}.login_timeout`]: unused('amqp.handshake.milliseconds limits the login of every protocol'),
+    [`${plugin}.login_timeout`]: unused('amqp.handshake.milliseconds sets the login timeout for this protocol'),
   };
 }

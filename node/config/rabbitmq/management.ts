@@ -16,7 +16,7 @@ import {
   word,
 } from './rule.ts';
 
-const ownServer = 'the HTTP port has limits of its own: see its settings';
+const ownServer = 'Warren has its own HTTP server, which the http.* settings configure';
 const noClients = only(
   ['false', 'verify_none'],
   'the HTTPS ports do not request client certificates. Put a proxy in front of them',
@@ -39,14 +39,14 @@ const tls = (beginning: string): Rules => ({
 const verify =
   (beginning: string): Rule =>
   (_, others) =>
-    others.value(`${beginning}.fail_if_no_peer_cert`) === 'true' ? same : { unused: 'HTTPS asks for a password' };
+    others.value(`${beginning}.fail_if_no_peer_cert`) === 'true' ? same : { unused: 'HTTPS clients authenticate with a password, not with a certificate' };
 
 const metricsAreOpen = only(
   ['false'],
-  'prometheus.port needs no login: leave it out, and scrape http.port as a user with the tag monitoring',
+  'prometheus.port does not support authentication. Disable that port, and scrape http.port as a user with the monitoring tag',
 );
-const noCors = 'pages of other sites cannot call the HTTP API. Serve the page and the API through one proxy';
-const wholeLog = 'a node writes one log, to its standard output: log.level and log.format say how';
+const noCors = 'the HTTP API does not allow cross-origin requests. Serve your page and the API through the same proxy';
+const wholeLog = 'Warren always logs to standard output, as configured by log.level and log.format';
 
 /** Log levels by RabbitMQ's names. */
 const levels = {
@@ -76,13 +76,13 @@ export const managementRules: Rules = {
   ...tls('management.listener.ssl_opts'),
   'management.http.max_body_size': size('http.body.bytes.max'),
   'management.login_session_timeout': to('http.login.minutes'),
-  'management.disable_basic_auth': only(['false'], 'programs log in with a name and a password'),
-  'management.path_prefix': only(['/'], 'the HTTP port has no path prefix. Let a proxy remove it'),
+  'management.disable_basic_auth': only(['false'], 'HTTP basic authentication cannot be disabled'),
+  'management.path_prefix': only(['/'], 'Warren does not support a path prefix. Use a proxy that strips the prefix'),
   'management.cors.allow_origins': only(['none'], noCors),
   'management.cors.allow_origins.': unsupported(noCors),
   'management.restrictions.operator_policy_changes.disabled': only(
     ['false'],
-    'every administrator may change operator policies. Give other users the tag policymaker',
+    'every administrator may change operator policies. Give other users the policymaker tag',
   ),
   'management.': unused(ownServer),
   'management_agent.': unused(ownServer),
@@ -90,7 +90,7 @@ export const managementRules: Rules = {
 
   'prometheus.tcp.port': to('prometheus.port'),
   'prometheus.tcp.ip': to('prometheus.host'),
-  'prometheus.path': only(['/metrics', 'metrics'], 'change metrics_path in Prometheus'),
+  'prometheus.path': only(['/metrics', 'metrics'], 'the metrics path cannot be changed. Change metrics_path in your Prometheus configuration instead'),
   'prometheus.return_per_object_metrics': word('prometheus.per.object', { true: 'on', false: 'off' }),
   'prometheus.authentication.enabled': metricsAreOpen,
   'prometheus.ssl.port': to('prometheus.tls.port'),
@@ -98,9 +98,9 @@ export const managementRules: Rules = {
   ...tls('prometheus.ssl'),
   'prometheus.ssl.': unused(ownServer),
   'prometheus.tcp.': unused(ownServer),
-  'prometheus.filter_aggregated_queue_metrics_pattern': unused('the aggregated metrics count all queues'),
+  'prometheus.filter_aggregated_queue_metrics_pattern': unused('aggregated metrics always include all queues'),
 
-  'log.console': usually(['true'], `${wholeLog}. log.level = silent turns it off`),
+  'log.console': usually(['true'], `${wholeLog}. Set log.level = silent to disable logging`),
   'log.console.level': word('log.level', levels),
   'log.default.level': defaultLevel,
   'log.console.formatter': word('log.format', { json: 'json', plaintext: 'pretty' }),
@@ -109,6 +109,6 @@ export const managementRules: Rules = {
   'log.syslog': usually(['false'], wholeLog),
   'log.journald': usually(['false'], wholeLog),
   'log.': unused(wholeLog),
-  collect_statistics: unused('statistics.interval.milliseconds says how often a node counts'),
-  collect_statistics_interval: unused('statistics.interval.milliseconds says how often a node counts'),
+  collect_statistics: unused('use statistics.interval.milliseconds to set how often statistics are collected'),
+  collect_statistics_interval: unused('use statistics.interval.milliseconds to set how often statistics are collected'),
 };

@@ -28,7 +28,7 @@ const subscriptionTtl: Rule = (value, others) => {
   return { sets: [['mqtt.session.expiry.seconds', `${Math.max(1, Math.ceil(Number(value) / 1000))}`]] };
 };
 
-const storage = unused('sessions and retained messages are always replicated on disk');
+const storage = unused('sessions and retained messages are always stored on disk and replicated');
 
 export const mqttRules: Rules = {
   ...listenerRules('mqtt'),
@@ -58,11 +58,11 @@ export const mqttRules: Rules = {
   'mqtt.topic_alias_maximum': (value) => ({ sets: [['mqtt.aliases.max', value]] }),
   'mqtt.exchange': only(
     ['amq.topic'],
-    "MQTT messages go through amq.topic. Bind your exchange to it with the key '#', and move the topic permissions there",
+    "MQTT messages are always routed through amq.topic. Bind your exchange to amq.topic with the routing key '#', and set the topic permissions on amq.topic",
   ),
   'mqtt.sparkplug': only(
     ['false'],
-    'Warren always keeps the dot of spBv1.0 for MQTT clients. AMQP clients must use routing keys that begin with spBv1/0 in place of spBv1___0',
+    'Warren always preserves the dot in spBv1.0 for MQTT clients. AMQP clients must use routing keys that begin with spBv1/0 instead of spBv1___0',
   ),
   'mqtt.message_interceptors.': interceptor,
   'mqtt.retained_message_store': (value, others, rest) =>

@@ -11,7 +11,7 @@ const backends: Readonly<Record<string, string>> = {
   rabbit_auth_backend_oauth2: 'oauth2',
 };
 const wayOut =
-  'must be internal or oauth2: the cluster itself keeps users and permissions. Bring them over with definitions.file';
+  'must be internal or oauth2: Warren stores users and permissions in the cluster. Import them with definitions.file';
 
 const backend: Rule = (value, _, rest) => {
   const name = Object.hasOwn(backends, value) ? backends[value]! : null;
@@ -23,7 +23,7 @@ const backend: Rule = (value, _, rest) => {
 const httpBackend: Rule = (value, others) => {
   const ofAll = others.family('auth_backends.').map((name) => backends[name]);
   const isSame = (ofAll.length === 0 ? ['internal'] : ofAll).includes(backends[value]);
-  return isSame ? same : { error: 'must be one of auth_backends: all protocols have the same users' };
+  return isSame ? same : { error: 'must be one of the backends in auth_backends, because all protocols share the same users' };
 };
 
 /** `scope_aliases.NAME = SCOPES`, or `scope_aliases.1.alias = NAME` with `scope_aliases.1.scope = SCOPES`. */
@@ -44,7 +44,7 @@ const firstFrame: Rule = (value) => {
 };
 
 const oneOnly =
-  'Warren accepts tokens of one provider, for one resource server. Remove this key, and name them with auth_oauth2.issuer (or auth_oauth2.jwks_uri) and auth_oauth2.resource_server_id';
+  'Warren supports only one provider and one resource server. Remove this key, and set auth_oauth2.issuer (or auth_oauth2.jwks_uri) and auth_oauth2.resource_server_id';
 
 /** For keys that decide which tokens are valid: a node that accepts tokens must not ignore them. */
 const unlessTokens =
@@ -57,7 +57,7 @@ const unlessTokens =
   };
 const named = unlessTokens(oneOnly);
 
-const alwaysChecked = "the provider's certificate is always checked";
+const alwaysChecked = "the provider's certificate is always verified";
 
 const ofUi =
   (rule: Rule): Rule =>
@@ -75,7 +75,7 @@ export const oauthRules: Rules = {
   initial_frame_max: firstFrame,
   'auth_oauth2.resource_server_id': to('oauth.resource.server.id'),
   'auth_oauth2.resource_server_type': unlessTokens(
-    'Warren does not read permissions from authorization_details: use scopes, and remove this key',
+    'Warren does not read permissions from authorization_details. Use scopes, and remove this key',
   ),
   'auth_oauth2.scope_prefix': to('oauth.scope.prefix'),
   'auth_oauth2.scope_aliases.': alias,
@@ -87,10 +87,10 @@ export const oauthRules: Rules = {
   'auth_oauth2.jwks_url': to('oauth.jwks.uri'),
   'auth_oauth2.token_endpoint': to('oauth.token.endpoint'),
   'auth_oauth2.authorization_endpoint': to('oauth.authorization.endpoint'),
-  'auth_oauth2.end_session_endpoint': unused('who signs out of the web UI stays signed in at the provider'),
+  'auth_oauth2.end_session_endpoint': unused('logging out of the web UI does not end the session at the provider'),
   'auth_oauth2.discovery_endpoint_path': to('oauth.discovery.path'),
   'auth_oauth2.discovery_endpoint_params.': unlessTokens(
-    'Warren sends no parameters to the discovery endpoint: name the keys with auth_oauth2.jwks_uri, and remove this key',
+    'Warren does not send parameters to the discovery endpoint. Set auth_oauth2.jwks_uri to the URL of the signing keys, and remove this key',
   ),
   'auth_oauth2.default_key': to('oauth.default.key'),
   'auth_oauth2.signing_keys.': (file, _, id) => ({ sets: [['oauth.signing.keys', `${id}=${file}`]] }),
@@ -112,8 +112,8 @@ export const oauthRules: Rules = {
   'management.oauth_scopes': ofUi(to('oauth.scopes')),
   'management.oauth_authorization_endpoint_params.': ofUi(parameter('oauth.authorization.parameters')),
   'management.oauth_token_endpoint_params.': ofUi(parameter('oauth.token.parameters')),
-  'management.oauth_disable_basic_auth': unused('auth_backends says who may log in, by HTTP too'),
-  'management.oauth_': unused('the web UI signs in where auth_oauth2.issuer says'),
+  'management.oauth_disable_basic_auth': unused('auth_backends determines who can log in, including over HTTP'),
+  'management.oauth_': unused('the web UI always uses the provider in auth_oauth2.issuer'),
 };
 
 /** The settings to which several of these keys add. */

@@ -3,30 +3,30 @@
 import type { Key } from '../../settings/index.ts';
 import { only, type Rules, unsupported, unused } from './rule.ts';
 
-const noStreamProtocol = "Warren lacks RabbitMQ's stream protocol. Read streams with AMQP, HTTP or Kafka clients";
+const noStreamProtocol = "Warren does not support RabbitMQ's stream protocol. Read streams with AMQP, HTTP or Kafka clients";
 const noTrustStore = unsupported(
-  'Warren has no list of trusted certificates. Name their authority in tls.ca.file, and revoke with tls.crl.file',
+  'Warren has no certificate trust store. Put the CA certificate in tls.ca.file, and revoke certificates with tls.crl.file',
 );
-const ofBridges = unused("it tunes RabbitMQ's shovel and federation plugins");
+const ofBridges = unused("tuning options for RabbitMQ's shovel and federation plugins do not apply to Warren");
 
 export const pluginRules: Rules = {
   'stream.listeners.': only(['none'], noStreamProtocol),
   'stream.': unused(noStreamProtocol),
-  'shovel.operating_mode': only(['standard'], 'shovels always run in Warren. Pause those that must not'),
+  'shovel.operating_mode': only(['standard'], 'shovels are always enabled in Warren. Pause any shovel that should not run'),
   'shovel.topology.predeclared': only(['false'], 'set src-predeclared and dest-predeclared on each shovel'),
   'shovel.': ofBridges,
   'federation.': ofBridges,
-  'tracing.': unused('Warren writes no trace files'),
+  'tracing.': unused('Warren does not write trace files'),
   'event_exchange.': unsupported(
-    'Warren has no amq.rabbitmq.event. Read the audit log, or subscribe to the MQTT topics below $SYS/brokers',
+    'Warren has no amq.rabbitmq.event exchange. Read the audit log, or subscribe to the MQTT topics under $SYS/brokers',
   ),
   'trust_store.providers.': noTrustStore,
   'trust_store.directory': noTrustStore,
   'trust_store.url': noTrustStore,
-  'trust_store.': unused('Warren has no list of trusted certificates'),
-  'aws.': unused('cluster.nodes or cluster.join name the nodes'),
-  'product.': unused('the product is Warren'),
-  motd_file: unused('the product is Warren'),
+  'trust_store.': unused('Warren has no certificate trust store'),
+  'aws.': unused('Warren finds the other nodes through cluster.nodes or cluster.join'),
+  'product.': unused('the product name and version cannot be changed'),
+  motd_file: unused('Warren does not show a message of the day'),
 };
 
 export interface DefaultListener {

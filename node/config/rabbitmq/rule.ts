@@ -90,13 +90,13 @@ export const only =
   (value) =>
     safe.includes(value) ? same : { error: `must be ${safe.join(' or ')}: ${wayOut}` };
 
-export const alternativeNameType = only(['dns', 'email', 'uri'], 'Warren reads no other subject alternative names');
+export const alternativeNameType = only(['dns', 'email', 'uri'], 'Warren does not support other types of subject alternative name');
 
 /** `enabled = false` turns an interceptor off. `overwrite = false` does not. */
 export const interceptor: Rule = (value, others, rest) =>
   value === 'false' && rest.endsWith('.enabled')
     ? same
-    : unsupported('Warren adds no headers to messages. Let the publishers set them, and remove this key')(
+    : unsupported('Warren does not add headers to messages. Set the headers in your publishers, and remove this key')(
         value,
         others,
         rest,

@@ -13,8 +13,8 @@ export const stompRules: Rules = {
   'stomp.default_pass': to('stomp.anonymous.password'),
   'stomp.default_topic_exchange': only(
     ['amq.topic'],
-    '/topic/ always means amq.topic. Use the destination /exchange/NAME/KEY',
+    '/topic/ destinations always use amq.topic. For another exchange, use the destination /exchange/NAME/KEY',
   ),
-  'stomp.implicit_connect': only(['false'], 'clients must begin with CONNECT'),
-  'stomp.hide_server_info': unused('some clients choose their dialect by the header `server`'),
+  'stomp.implicit_connect': only(['false'], 'STOMP clients must send a CONNECT frame first'),
+  'stomp.hide_server_info': unused('Warren always sends the `server` header, because some clients use it to choose their STOMP dialect'),
 };

@@ -27,7 +27,7 @@ export function readValue(entry: RabbitEntry, all: ReadonlyMap<string, RabbitEnt
   if (text.startsWith('encrypted:'))
     return {
       ok: false,
-      error: 'is encrypted for RabbitMQ. Give the plain value in a file or a variable: $(<FILE) or $(NAME)',
+      error: 'is encrypted for RabbitMQ, and Warren cannot decrypt it. Provide the plaintext value in a file with $(<FILE), or in an environment variable with $(NAME)',
     };
   const file = /^\$\(<(.+)\)$/.exec(text)?.[1];
   if (file === undefined) return replaced(text, [entry.key], all, outside);
@@ -47,10 +47,10 @@ function replaced(
     const name = inner.trim();
     const other = all.get(name);
     const variable = outside.variable(name);
-    if (other === undefined && variable === undefined) error ??= `there is no variable ${name}`;
+    if (other === undefined && variable === undefined) error ??= `the variable ${name} is not defined`;
     if (other === undefined) return variable ?? '';
     const content = within.includes(name)
-      ? ({ ok: false, error: `$(${name}) leads back to itself` } as const)
+      ? ({ ok: false, error: `$(${name}) is a circular reference` } as const)
       : replaced(bare(other.text), [...within, name], all, outside);
     if (!content.ok) error ??= content.error;
     return content.ok ? content.value : '';

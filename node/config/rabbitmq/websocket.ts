@@ -16,7 +16,7 @@ const clientsMust =
       others.value('ssl_options.cacertfile') === others.value(`${plugin}.ssl.cacertfile`);
     return value !== 'true' || isShared || others.given('tls.clients') === 'required'
       ? same
-      : { error: 'holds for all protocols here: set tls.clients = required, and name the authorities in tls.ca.file' };
+      : { error: 'cannot be set for WebSocket alone. To require client certificates for all protocols, set tls.clients = required and put the CA certificates in tls.ca.file' };
   };
 
 const port =
@@ -26,7 +26,7 @@ const port =
     return { sets: [[key, value], ...(isNarrowed ? [['websocket.protocols', 'mqtt'] as const] : [])] };
   };
 
-const tuning = unused('the settings websocket.* and tls.* configure WebSocket connections');
+const tuning = unused('the websocket.* and tls.* settings configure WebSocket connections');
 
 const rulesOf = (plugin: Plugin, own: Own): Rules => ({
   [`${plugin}.tcp.port`]: port(`${own}.port`),
@@ -34,9 +34,9 @@ const rulesOf = (plugin: Plugin, own: Own): Rules => ({
   [`${plugin}.ssl.port`]: port(`${own}.tls.port`),
   [`${plugin}.ssl.ip`]: to(`${own}.tls.host`),
   ...certificateRules(`${plugin}.ssl`),
-  [`${plugin}.ssl.cacertfile`]: unused('tls.ca.file names the authorities for all protocols'),
+  [`${plugin}.ssl.cacertfile`]: unused('tls.ca.file sets the CA certificates for all protocols'),
   [`${plugin}.ssl.fail_if_no_peer_cert`]: clientsMust(plugin),
-  [`${plugin}.ws_path`]: only(['/ws', '/mqtt', '/'], 'change the path in the clients, or in a proxy'),
+  [`${plugin}.ws_path`]: only(['/ws', '/mqtt', '/'], 'the WebSocket path cannot be configured. Change the path in your clients, or rewrite it in a proxy'),
   // RabbitMQ refuses all other pages. Here they need a password that not everybody knows.
   [`${plugin}.allow_origins.`]: (value) => ({
     sets: [
@@ -44,10 +44,10 @@ const rulesOf = (plugin: Plugin, own: Own): Rules => ({
       ['websocket.local.users', 'guest'],
     ],
   }),
-  [`${plugin}.proxy_protocol`]: only(['false'], 'let the proxy send X-Forwarded-For, and name it in proxies.http'),
-  [`${plugin}.ssl.crl_check`]: only(['false'], 'name a file with the revocation lists in tls.crl.file'),
-  [`${plugin}.tcp.listener`]: only(['none'], 'name a port with tcp.port'),
-  [`${plugin}.ssl.listener`]: only(['none'], 'name a port with ssl.port'),
+  [`${plugin}.proxy_protocol`]: only(['false'], 'configure the proxy to send X-Forwarded-For instead, and list the proxy in proxies.http'),
+  [`${plugin}.ssl.crl_check`]: only(['false'], 'set tls.crl.file to a file with the certificate revocation lists'),
+  [`${plugin}.tcp.listener`]: only(['none'], `set the port with ${plugin}.tcp.port instead`),
+  [`${plugin}.ssl.listener`]: only(['none'], `set the port with ${plugin}.ssl.port instead`),
   [`${plugin}.ssl.`]: tuning,
   [`${plugin}.tcp.backlog`]: tuning,
   [`${plugin}.num_acceptors.`]: tuning,
