@@ -80,7 +80,7 @@ describe('settings', () => {
     expect(error({ flags: ['--cluster.join=a:1', ...secret] })).toContain('node.name');
     expect(error({ flags: [...joins, '--node.number=4', ...secret] })).toContain('node.number');
     expect(error({ flags: [...joins, '--cluster.nodes=4=n4@h:1', ...secret] })).toContain('cluster.join');
-    expect(error({ flags: [...joins, '--peer.host=0.0.0.0', ...secret] })).toContain('nobody can call 0.0.0.0');
+    expect(error({ flags: [...joins, '--peer.host=0.0.0.0', ...secret] })).toContain('other nodes cannot connect to 0.0.0.0');
     expect(error({ flags: ['--node.name=n4', '--cluster.join=a:70000', ...secret] })).toContain(
       'ports from 1 to 65535',
     );
@@ -172,10 +172,10 @@ describe('settings', () => {
     expect(settings({ file: 'tls.key.file = c.key', flags: ['--amqp.tls.key.file', 'a.key'] })).toBe('a.key');
     const both = { WARREN_AMQP_TLS_KEY_FILE: 'a.key', WARREN_TLS_KEY_FILE: 'b.key' };
     expect(error({ environment: both })).toBe(
-      'tls.key.file (environment variable WARREN_TLS_KEY_FILE): already given at environment variable WARREN_AMQP_TLS_KEY_FILE',
+      'tls.key.file (environment variable WARREN_TLS_KEY_FILE): already set by environment variable WARREN_AMQP_TLS_KEY_FILE',
     );
     expect(settings({ environment: { ...both, WARREN_TLS_KEY_FILE: 'a.key' } })).toBe('a.key');
-    expect(error({ file: 'amqp.tls.key.file = a\ntls.key.file = b' })).toMatch(/^tls\.key\.file .*: already given at /);
+    expect(error({ file: 'amqp.tls.key.file = a\ntls.key.file = b' })).toMatch(/^tls\.key\.file .*: already set by /);
     expect(error({ flags: ['--amqp.tls.key.fil', 'a'] })).toMatch(/did you mean tls\.key\.file\?$/);
   });
 
@@ -195,7 +195,7 @@ describe('settings', () => {
     }
     const windows = saved(Buffer.from(text.replace('ü', 'ue'), 'latin1'));
     expect(windows.ok ? '' : windows.error).toMatch(/^config file x: line 3 has the byte F6.*"ö" in Windows-1252/);
-    expect(error({ environment: { WARREN_DEFAULT_PASSWORD: 'sch\ufffdn' } })).toMatch(/not UTF-8/);
+    expect(error({ environment: { WARREN_DEFAULT_PASSWORD: 'sch\ufffdn' } })).toMatch(/not valid UTF-8/);
   });
 
   it('accept WARREN_CONFIG, and ignore the variables that Kubernetes adds', () => {
@@ -247,9 +247,9 @@ describe('the nodes of a cluster', () => {
   });
 
   it.each([
-    ['1=n1@a:1,1=n2@b:2', 'each number and each name only once'],
-    ['1=n1@a:1,2=n1@b:2', 'each number and each name only once'],
-    ['1=n1@a:1,2=n2@a:1', 'an address only once'],
+    ['1=n1@a:1,1=n2@b:2', 'a list of unique node numbers and names'],
+    ['1=n1@a:1,2=n1@b:2', 'a list of unique node numbers and names'],
+    ['1=n1@a:1,2=n2@a:1', 'a list of unique addresses'],
     ['1=n1@a:0', 'ports from 1 to 65535'],
     ['1=n1@a:70000', 'ports from 1 to 65535'],
     ['n1@a:1', 'NUMBER=NAME@HOST:PEERPORT'],
@@ -276,25 +276,25 @@ describe('an error names the key, the value, what is allowed, and the source', (
       { file: '\n\nlog.level = loud' },
       'log.level = "loud" (node.conf line 3): must be one of trace, debug, info, warn, error, fatal, silent',
     ],
-    [{ flags: ['--log.file.bytes', '1XiB'] }, 'must be bytes from 1MiB to 1GiB'],
+    [{ flags: ['--log.file.bytes', '1XiB'] }, 'must be a size from 1MiB to 1GiB'],
     [{ flags: ['--node.name', '../up'] }, 'node.name = "../up" (flag --node.name): must be up to 63 letters'],
     [{ flags: ['--amqp.host', ''] }, 'amqp.host = "" (flag --amqp.host): must be at least one address'],
     [{ flags: ['--amqp.host', 'a b'] }, 'amqp.host = "a b"'],
     [{ file: 'amqp.prot = 1' }, 'unknown key "amqp.prot" (node.conf line 1): did you mean amqp.port?'],
-    [{ file: 'amqp.colour = red' }, 'unknown key "amqp.colour" (node.conf line 1): known are amqp.host, amqp.port,'],
+    [{ file: 'amqp.colour = red' }, 'unknown key "amqp.colour" (node.conf line 1): similar keys are amqp.host, amqp.port,'],
     [{ environment: { WARREN_AMQP_PROT: '1' } }, 'unknown key "amqp.prot" (environment variable WARREN_AMQP_PROT)'],
     [{ flags: ['--colour', 'red'] }, 'unknown key "colour" (flag --colour): "warren node --help all" lists all keys'],
     [{ flags: ['--constructor', 'x'] }, 'unknown key "constructor"'],
     [{ flags: ['amqp.port'] }, 'unexpected argument "amqp.port"'],
-    [{ flags: ['--amqp.port'] }, 'flag --amqp.port: a value must follow'],
+    [{ flags: ['--amqp.port'] }, 'flag --amqp.port: requires a value'],
     [{ file: 'just words' }, 'node.conf line 1: must be "key = value"'],
-    [{ file: 'amqp.port = 1\namqp.port = 2' }, 'amqp.port (node.conf line 2): already given at node.conf line 1'],
-    [{ flags: ['--http.port', '5672'] }, 'http.port = "5672" (flag --http.port): must be another port than amqp.port'],
-    [{ flags: ['--amqp.port', '25672'] }, 'peer.port = "0" (default): must be another port than amqp.port'],
-    [{ flags: ['--sqs.port', '5672'] }, 'sqs.port = "5672" (flag --sqs.port): must be another port than amqp.port'],
+    [{ file: 'amqp.port = 1\namqp.port = 2' }, 'amqp.port (node.conf line 2): already set by node.conf line 1'],
+    [{ flags: ['--http.port', '5672'] }, 'http.port = "5672" (flag --http.port): must be different from amqp.port'],
+    [{ flags: ['--amqp.port', '25672'] }, 'peer.port = "0" (default): must be different from amqp.port'],
+    [{ flags: ['--sqs.port', '5672'] }, 'sqs.port = "5672" (flag --sqs.port): must be different from amqp.port'],
     [
       { flags: ['--prometheus.port', '15672'] },
-      'prometheus.port = "15672" (flag --prometheus.port): must be another port than http.port',
+      'prometheus.port = "15672" (flag --prometheus.port): must be different from http.port',
     ],
     [
       { flags: ['--heartbeat.ticks', '5'] },
@@ -306,7 +306,7 @@ describe('an error names the key, the value, what is allowed, and the source', (
     ],
     [
       { flags: ['--cluster.nodes', three, '--node.name', 'n1'] },
-      'cluster.secret = "" (default): must be the same 16 or more characters on every node',
+      'cluster.secret = "" (default): must be set to the same 16 or more characters on every node',
     ],
   ])('%o', (sources, message) => {
     expect(error(sources)).toContain(message);

@@ -19,7 +19,7 @@ test("Kafka's variables get one warning without their values, and change nothing
   ];
   expect(readConfig({ flags: [], environment })).toEqual({
     ...readConfig({ flags: [], environment: {} }),
-    notes: [{ text: `these variables of Kafka have no effect here: ${names.join(', ')}`, details: {} }],
+    notes: [{ text: `Warren ignores these Kafka environment variables: ${names.join(', ')}`, details: {} }],
   });
 });
 
@@ -35,10 +35,10 @@ test('the variables that Kubernetes sets for a service called kafka get no warni
 test("each key of a server.properties is refused, with Warren's name if there is one", () => {
   const read = readLines('log.dirs=/data', 'node.id=1', 'listeners=PLAINTEXT://:9092', 'process.roles=broker');
   expect(read.ok || read.error.split('\n')).toEqual([
-    'log.dirs (f line 1): is a setting of Kafka, use data.folder',
-    'node.id (f line 2): is a setting of Kafka, use node.number',
-    'listeners (f line 3): is a setting of Kafka, use kafka.port',
-    "process.roles (f line 4): is a setting of Kafka that Warren's nodes lack, remove it",
+    'log.dirs (f line 1): is a Kafka setting. Use data.folder instead',
+    'node.id (f line 2): is a Kafka setting. Use node.number instead',
+    'listeners (f line 3): is a Kafka setting. Use kafka.port instead',
+    'process.roles (f line 4): is a Kafka setting that Warren does not support. Remove it',
   ]);
 });
 

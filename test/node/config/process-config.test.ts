@@ -58,11 +58,11 @@ it.each([
   [{ 'node.processes': '2', 'cluster.secret': '' }, 'cluster.secret = "" (flag --cluster.secret): must be 16 or more'],
   [
     { 'node.processes': '2', 'http.port': '25673' },
-    'peer.port = "0" (default): must be another port than http.port: process 2 of this node has port 25673',
+    'peer.port = "0" (default): must be different from http.port: process 2 of this node would use port 25673',
   ],
   [
     { 'node.processes': '3', 'peer.port': '65534' },
-    'peer.port = "65534" (flag --peer.port): must be lower: one of the node\'s processes would have port 65536',
+    'peer.port = "65534" (flag --peer.port): must be lower, because one of the node\'s processes would need port 65536',
   ],
   [{ 'node.name': 'n1/2' }, 'node.name = "n1/2" (flag --node.name): must be up to 63 letters'],
 ])('refuses %o', (settings, error) => {
@@ -73,6 +73,6 @@ it.each([
 it('warns of more processes than processors', () => {
   const many = read({ 'cluster.secret': secret, 'node.processes': '64' });
   expect(many.ok && many.notes.map(({ text }) => text)).toContainEqual(
-    expect.stringMatching(/^node\.processes = 64, but this node may use [0-9]+ processor/),
+    expect.stringMatching(/^node\.processes = 64, but this node can use only [0-9]+ CPU core/),
   );
 });

@@ -68,7 +68,7 @@ loopback.users = "" # nobody
     const { settings, told } = good({ file: 'default.password = a # b' });
     expect(settings['default.password']).toBe('a # b');
     expect(told).toBe(
-      'default.password (node.conf line 1): its # and what follows belong to it. Comments need a line of their own',
+      'default.password (node.conf line 1): the # and the text after it are treated as part of the secret. Put comments on a separate line',
     );
     expect(good({ file: 'default.password = #1#b' })).toMatchObject({
       settings: { 'default.password': '#1#b' },
@@ -80,7 +80,7 @@ loopback.users = "" # nobody
     const quoted = `"${'x'.repeat(16)}"`;
     const { settings, told } = good({ file: `cluster.secret = ${quoted}` });
     expect(settings['cluster.secret']).toBe(quoted);
-    expect(told).toMatch(/^cluster.secret .*its quotes belong to it$/);
+    expect(told).toMatch(/^cluster.secret .*the quotes are treated as part of the secret$/);
     expect(good({ file: `cluster.secret = ${'x'.repeat(16)} # ours` }).settings['cluster.secret']).toBe('x'.repeat(16));
   });
 });
@@ -103,13 +103,13 @@ describe('a variable', () => {
       'amqp.port': 5673,
       'default.user': 'shop',
     });
-    expect(told).toContain('WARREN_DEFAULT_PASSWORD): the line end behind it does not belong to it');
+    expect(told).toContain('WARREN_DEFAULT_PASSWORD): the trailing newline was removed from the secret');
   });
 
   it('that nothing has replaced is no password', () => {
     for (const text of ['$(ADMIN_PASSWORD)', `\${ADMIN_PASSWORD}`])
       expect(errorOf({ environment: { WARREN_DEFAULT_PASSWORD: text } })).toMatch(
-        /^default.password .*: nothing has replaced the variable in it/,
+        /^default.password .*: the value is an unexpanded variable reference/,
       );
   });
 
@@ -139,7 +139,7 @@ describe('capitals and units', () => {
       'log.file.bytes': 2 ** 29,
       'log.pressure.bytes': 8e9,
     });
-    expect(errorOf({ flags: ['--log.cache.bytes=1.500'] })).toMatch(/must be bytes/);
+    expect(errorOf({ flags: ['--log.cache.bytes=1.500'] })).toMatch(/must be a size/);
     expect(['LOCALHOST', 'Localhost', '127.0.0.1', '::1'].every(isLoopbackHost)).toBe(true);
     expect(['localhost.example.org', '0.0.0.0', '10.0.0.1'].some(isLoopbackHost)).toBe(false);
   });
@@ -166,10 +166,10 @@ describe('a secret in a file', () => {
     ['default.password.file = /run/secrets/two', /has more than one line$/],
     [
       'default.password.file = /run/secrets/password\ndefault.password = x',
-      /default.password is already given at node.conf line 2$/,
+      /default.password is already set by node.conf line 2$/,
     ],
     ['cluster.secret.file = /run/secrets/password', /^cluster.secret = \(hidden\) .*must be 16 to 256 characters/],
-    ['schema.registry.url = http://ann:s3cret@localhost', /^schema.registry.url = \(hidden\) .*without user/],
+    ['schema.registry.url = http://ann:s3cret@localhost', /^schema.registry.url = \(hidden\) .*without a user name/],
   ])('%s: is refused by name', (file, expected) => {
     expect(errorOf({ file, files })).toMatch(expected);
     expect(errorOf({ file, files })).not.toContain('s3cret');
@@ -178,7 +178,7 @@ describe('a secret in a file', () => {
   it('stands in no flag: every user of the machine could read it', () => {
     const { told } = good({ flags: ['--default.password', 's3cret', `--cluster.secret=${'x'.repeat(16)}`] });
     expect(told).toMatch(
-      /^every user of this machine can read .*default.password.file or WARREN_DEFAULT_PASSWORD, cluster.secret.file/,
+      /^secrets passed as flags are visible to all users .*default.password.file or WARREN_DEFAULT_PASSWORD, cluster.secret.file/,
     );
     expect(told).not.toContain('s3cret');
     expect(good({ environment: { WARREN_DEFAULT_PASSWORD: 's3cret' } }).told).toBe('');
@@ -208,7 +208,7 @@ describe('files with secrets', () => {
       const result = readConfig({ flags: ['--config', config, '--peer.tls.key.file', key], environment });
       return result.ok ? result.notes.map(({ text }) => text) : [result.error];
     };
-    const warning = 'every user of this machine can read files with secrets: chmod o-rwx';
+    const warning = 'files that contain secrets are readable by all users of this machine. To fix this, run: chmod o-rwx';
     expect(told()).toEqual([`${warning} '${secret}' ${key}`]);
     write('node.conf', `encryption.key = ${'ab'.repeat(32)}`);
     expect(told()).toEqual([`${warning} '${secret}' ${config} ${key}`]);
@@ -246,7 +246,7 @@ describe('the data folder', () => {
     const { config, notes } = good(sources);
     expect(config.dataFolder).toBe(resolve(name, 'n1'));
     expect(notes).toMatchObject([
-      { text: expect.stringContaining('rename the folder'), details: { folder: resolve(name, 'n1') } },
+      { text: expect.stringContaining('rename the directory'), details: { folder: resolve(name, 'n1') } },
     ]);
     mkdirSync(resolve('data/n1'), { recursive: true });
     if (!name.startsWith('~')) expect(good(sources).config.dataFolder).toBe(resolve('data/n1'));

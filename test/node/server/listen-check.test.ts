@@ -31,7 +31,7 @@ describe('one port number for AMQP and HTTP', () => {
     ['127.0.0.1', '::'],
     ['::1', '0.0.0.0,::'],
   ])('is refused on %s and %s', (amqp, http) => {
-    const error = 'http.port = "7000" (flag --http.port): must be another port than amqp.port';
+    const error = 'http.port = "7000" (flag --http.port): must be different from amqp.port';
     expect(withHosts(amqp, http)).toEqual({ ok: false, error });
   });
 });

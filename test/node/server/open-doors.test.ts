@@ -70,7 +70,7 @@ async function get(path: string): Promise<unknown> {
 
 it('has its own port', async () => {
   const shared = configWith({ 'lines.port': 5672 });
-  const error = 'lines.port = "5672" (flag --lines.port): must be another port than amqp.port';
+  const error = 'lines.port = "5672" (flag --lines.port): must be different from amqp.port';
   expect(shared).toEqual({ ok: false, error });
 
   const read = configWith({ 'lines.port': port + 4 });

@@ -139,16 +139,16 @@ http.port = 15674
   it.each([
     [
       'cluster_formation.peer_discovery_backend = k8s',
-      /line 1\): names nodes .* start alone: write cluster.nodes = 1=n1@/,
+      /line 1\): Warren does not support this peer discovery backend, .* without its cluster\. Set cluster.nodes \(such as 1=n1@/,
     ],
     ['listeners.tcp.default = none', /must be a port or ADDRESS:PORT/],
     ['listeners.tcp.default = 70000', /amqp.port = "70000" .*line 1, listeners.tcp.default\): must be an integer/],
-    ['listeners.tcp.1 = a:5672\nlisteners.tcp.2 = b:5673', /amqp.port .*line 2\): already given at .*line 1/],
+    ['listeners.tcp.1 = a:5672\nlisteners.tcp.2 = b:5673', /amqp.port .*line 2\): already set by .*line 1/],
     ['disk_free_limit.absolute = 2 gallons', /must be a size such as 2GB/],
     ['default_pas = hunter2', /unknown key "default_pas" .*: did you mean default_pass\?$/],
     ['heartbaet = 5', /did you mean heartbeat\?/],
     ['log.console.level = loud', /must be one of debug, info, notice, warning/],
-    ['heartbeat = 5\namqp.heartbeat.seconds = 6', /already given at .*rabbitmq.conf line 1, heartbeat/],
+    ['heartbeat = 5\namqp.heartbeat.seconds = 6', /already set by .*rabbitmq.conf line 1, heartbeat/],
   ])('%s: the error names the key and the way out', (file, expected) => {
     expect(errorOf(file)).toMatch(expected);
     expect(errorOf(file)).not.toContain('hunter2');
@@ -225,9 +225,9 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
   });
 
   it.each([
-    ['stomp.listeners.tcp.1 = 61000\nstomp.listeners.tcp.2 = 61001', /names a second port/],
+    ['stomp.listeners.tcp.1 = 61000\nstomp.listeners.tcp.2 = 61001', /specifies a second port/],
     ['ssl_options.certfile = a\nmanagement.ssl.certfile = b', /differs from ssl_options.certfile/],
-    ['message_interceptors.incoming.set_header_timestamp.overwrite = false', /adds no headers/],
+    ['message_interceptors.incoming.set_header_timestamp.overwrite = false', /does not add headers/],
     ['mqtt.prefech = 5', /did you mean mqtt.prefetch/],
   ])('rejects %j', (file, expected) => {
     expect(errorOf(file)).toMatch(expected);
@@ -237,18 +237,18 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
     const file = 'hipe_compile = false\ntcp_listen_options.backlog = 4096\ntcp_listen_options.nodelay = true\n';
     const quiet = 'log.console = true\nlog.file = false\nauth_backends.1 = internal\ndefault_permissions.read = .*\n';
     expect(unusedOf(file + quiet)).toBe(
-      'hipe_compile: a node runs on Node.js\n' +
-        'tcp_listen_options.backlog, tcp_listen_options.nodelay: a node tunes its sockets itself',
+      'hipe_compile: Warren runs on Node.js, not on Erlang\n' +
+        'tcp_listen_options.backlog, tcp_listen_options.nodelay: Warren tunes its sockets automatically',
     );
     expect(unusedOf('vm_memory_high_watermark.relative = 0.4\nstomp.hide_server_info = true')).toMatch(
-      /^vm_memory_high_watermark.relative: messages are on disk.*\nstomp.hide_server_info: some clients choose their dialect .*$/,
+      /^vm_memory_high_watermark.relative: Warren stores messages on disk.*\nstomp.hide_server_info: Warren always sends the `server` header, .* STOMP dialect$/,
     );
     expect(unusedOf(quiet)).toBe('');
   });
 
   it.each([
-    ['auth_backends.1 = ldap', /the cluster itself keeps users/],
-    ['auth_backends.1.authz = rabbit_auth_backend_http', /the cluster itself keeps users/],
+    ['auth_backends.1 = ldap', /Warren stores users and permissions in the cluster/],
+    ['auth_backends.1.authz = rabbit_auth_backend_http', /Warren stores users and permissions in the cluster/],
     ['auth_mechanisms.1 = ANONYMOUS', /must be one of PLAIN/],
     ['ssl_options.versions.1 = tlsv1.1', /must include tlsv1.2/],
     ['ssl_options.crl_check = true', /tls.crl.file/],
@@ -258,9 +258,9 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
     ['management.disable_basic_auth = true', /must be false/],
     ['prometheus.authentication.enabled = true', /must be false/],
     ['default_permissions.write = ^shop', /must be \.\*/],
-    ['default_user_tags.monitoring = true', /the first user is an administrator/],
+    ['default_user_tags.monitoring = true', /the default user is always an administrator/],
     ['default_pass = encrypted:c2VjcmV0', /is encrypted for RabbitMQ.*\$\(NAME\)/],
-    ['definitions.import_backend = https', /name the file with definitions.file/],
+    ['definitions.import_backend = https', /set definitions.file to their path/],
   ])('%s: a node refuses to let in whom RabbitMQ would not', (file, expected) => {
     expect(errorOf(file)).toMatch(expected);
   });
@@ -316,8 +316,8 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
       expect(errorOf(file)).toMatch(/^node.name .*must be one of the names in cluster.nodes: 1=rmq1, 2=rmq2/);
       expect(errorOf(`${file}node.name = rmq1`)).toMatch(/^cluster.secret .*the same 16 or more characters/);
       expect(() => settingsOf(listing('mq.a', 'mq.b'), { ...secret, HOSTNAME: 'mq' })).toThrow(/^node.name /);
-      expect(errorOf(listing('rmq1', 'rmq1'))).toMatch(/several nodes on one host.*write cluster.nodes = 1=n1@/);
-      expect(errorOf(file.replace('= classic_config', '= dns'))).toMatch(/start alone: write cluster.nodes/);
+      expect(errorOf(listing('rmq1', 'rmq1'))).toMatch(/several nodes on the same host.*Set cluster.nodes \(such as 1=n1@/);
+      expect(errorOf(file.replace('= classic_config', '= dns'))).toMatch(/start without its cluster\. Set cluster.nodes/);
     });
   });
 
@@ -333,9 +333,9 @@ load_definitions = $(folder)/$( default_user ).json
       'default.password': 's3cret',
       'definitions.file': '/etc/shop.json',
     });
-    expect(errorOf('default_pass = $(NOWHERE)')).toMatch(/^default_pass .*there is no variable NOWHERE$/);
+    expect(errorOf('default_pass = $(NOWHERE)')).toMatch(/^default_pass .*the variable NOWHERE is not defined$/);
     expect(errorOf('default_pass = $(<nowhere)')).toMatch(/the file nowhere cannot be read \(ENOENT\)$/);
-    expect(errorOf('default_user = $(default_pass)\ndefault_pass = $(default_user)')).toMatch(/leads back to itself/);
+    expect(errorOf('default_user = $(default_pass)\ndefault_pass = $(default_user)')).toMatch(/is a circular reference/);
   });
 
   it('has sizes in any case, whose G is 10⁹', () => {
@@ -407,7 +407,7 @@ management.oauth_authorization_endpoint_params.resource = rabbitmq
       'oauth.authorization.parameters': ['resource=rabbitmq'],
     });
     const other = 'auth_backends.1 = internal\nauth_oauth2.oauth_providers.a.issuer = https://a.example';
-    expect(unusedOf(other)).toContain('tokens of one provider');
+    expect(unusedOf(other)).toContain('supports only one provider');
     expect(errorOf('auth_backends.1 = oauth2')).toMatch(/oauth.resource.server.id .*\n?.*oauth.issuer/s);
     expect(errorOf('auth_backends.1.authn = oauth2')).toMatch(/must be internal or oauth2/);
     expect(errorOf('auth_backends.1 = internal\nhttp_dispatch.auth_backends.1 = oauth2')).toMatch(/same users/);

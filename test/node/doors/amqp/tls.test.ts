@@ -341,13 +341,13 @@ describe('the settings', () => {
     [
       'a port and no file',
       () => ({ 'tls.key.file': '' }),
-      /^tls\.key\.file = "" .*must be a path, as amqp\.tls\.port is given/,
+      /^tls\.key\.file = "" .*must be set, because amqp\.tls\.port is enabled/,
     ],
-    ['a port that is taken', () => ({ 'amqp.tls.port': '5672' }), /^amqp\.tls\.port = "5672" .*must be another port/],
+    ['a port that is taken', () => ({ 'amqp.tls.port': '5672' }), /^amqp\.tls\.port = "5672" .*must be different from/],
     [
       'clients that must, and nobody to trust',
       () => ({ 'tls.clients': 'required' }),
-      /^tls\.ca\.file = "" .*must be a path/,
+      /^tls\.ca\.file = "" .*must be set, because tls\.clients = required/,
     ],
   ])('name the problem: %s', (_, flags, error) => {
     expect(tls(flags())).toMatch(error);

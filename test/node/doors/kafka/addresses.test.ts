@@ -61,7 +61,7 @@ describe("the port for Kafka's clients", () => {
     expect(configOf('--kafka.port=9092')).toEqual([9092, false]);
     expect(configOf('--http.port=9092')).toEqual([0, true]);
     expect(configOf('--http.port=9092', '--kafka.port=9092')).toBe(
-      'http.port = "9092" (flag --http.port): must be another port than kafka.port',
+      'http.port = "9092" (flag --http.port): must be different from kafka.port',
     );
   });
 
