@@ -104,7 +104,7 @@ export async function readDocument(request: IncomingMessage, limits: BodyLimits,
 export async function parseDocument(given: Buffer, what: string, limits: BodyLimits, turns: Turns): Promise<Document> {
   const bytes = decoded(given, what);
   if (bytes.toString('latin1', 0, 1024).trim() === '')
-    throw badRequest(`${what} is empty: definitions are a JSON object`);
+    throw badRequest(`${what} is empty: definitions must be a JSON object`);
   await checkBounds(bytes, what, limits, turns);
   const parts = new JsonParts(bytes, turns, what);
   // RabbitMQ 3.10 takes such commas, so files that were written by hand have them.
@@ -169,7 +169,7 @@ async function checkBounds(bytes: Buffer, what: string, bounds: JsonBounds, turn
   if (step.value === 'valuesMax')
     throw new BrokerError(
       'content-too-large',
-      `${what} has more than ${bounds.valuesMax} values, where an object or a list counts as four (http.body.values.max): send it in parts`,
+      `${what} has more than ${bounds.valuesMax} JSON values, counting each object or list as four (http.body.values.max): split it into smaller requests`,
     );
 }
 
@@ -225,7 +225,7 @@ export function receive(request: IncomingMessage, bytesMax: number, memory: Body
       memory?.free(bytes);
     };
     const brokeOff = () => {
-      if (problem === null) refuse(badRequest('the request broke off'));
+      if (problem === null) refuse(badRequest('the request was aborted before its body was complete'));
       reject(problem);
     };
     if (request.readableEnded) return resolve(Buffer.alloc(0));
@@ -238,7 +238,7 @@ export function receive(request: IncomingMessage, bytesMax: number, memory: Body
         );
       if (memory?.take(piece.length) === false)
         return refuse(
-          new BrokerError('too-many-requests', 'clients send more than this node can store at once: try again later'),
+          new BrokerError('too-many-requests', 'this node is receiving data faster than it can store it: try again later'),
         );
       bytes += piece.length;
       pieces.push(piece);
@@ -257,7 +257,7 @@ export function receive(request: IncomingMessage, bytesMax: number, memory: Body
 async function fileOf(form: Buffer, type: string, turns: Turns): Promise<Buffer> {
   const [, quoted, plain] = /;\s*boundary=(?:"([^"]+)"|([^;\s]+))/i.exec(type) ?? [];
   const boundary = quoted ?? plain;
-  if (boundary === undefined) throw badRequest('the content type of a form must name its boundary');
+  if (boundary === undefined) throw badRequest('the multipart content type must specify a boundary');
   const line = Buffer.from(`--${boundary}`, 'latin1');
   let only: Buffer | null = null;
   for (let at = form.indexOf(line), count = 1; at >= 0; count++) {

@@ -35,7 +35,7 @@ export const lenient = <Of extends Schema>(convert: (value: unknown) => unknown,
 export const unchecked = (shown: Description = {}) => v.optional(v.pipe(v.unknown(), v.metadata({ ...shown })));
 export const anything = v.unknown();
 
-export const text = v.string('must be text');
+export const text = v.string('must be a string');
 export const nonEmpty = (message: string) => v.pipe(v.string(message), v.nonEmpty(message));
 export const matching = (pattern: RegExp, message: string) => v.pipe(v.string(message), v.regex(pattern, message));
 
@@ -50,7 +50,7 @@ export const shortText = v.pipe(
 );
 
 /** Only the type is checked: compiling a pattern has limits, which `patternText` knows. */
-export const pattern = v.pipe(v.string('must be a regular expression'), v.description('a regular expression'));
+export const pattern = v.pipe(v.string('must be a regular expression'), v.description('A regular expression.'));
 
 export const oneOf = <const Words extends readonly string[]>(...words: Words) =>
   v.picklist(words, `must be ${words.length > 3 ? `one of ${words.join(', ')}` : inWords(words, 'or')}`);
@@ -71,7 +71,7 @@ export const queryFlag = v.optional(
 
 export function wholeNumber(min?: number, max = Number.MAX_SAFE_INTEGER) {
   const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`;
-  const message = `must be a whole number${min === undefined ? '' : ` from ${min}${upTo}`}`;
+  const message = `must be a whole number${min === undefined ? '' : upTo === '' ? ` of ${min} or more` : ` from ${min}${upTo}`}`;
   const fits = (value: number) => Number.isSafeInteger(value) && value >= (min ?? value) && value <= max;
   const bounds = { minimum: min, ...(upTo === '' ? { format: 'int64' } : { maximum: max }) };
   return v.pipe(v.number(message), v.check(fits, message), v.metadata({ type: 'integer', ...bounds }));
@@ -114,7 +114,7 @@ export const list = <Item extends Schema>(item: Item, min: number, max: number, 
 export const textList = v.pipe(
   lenient(
     (value) => (typeof value === 'string' ? value.split(',') : value),
-    v.array(text, 'must be a list of texts, or a text with commas; "" for none'),
+    v.array(text, 'must be a list of strings or a comma-separated string (use "" for none)'),
   ),
   v.transform((items) => items.map((item) => item.trim()).filter((item) => item !== '')),
 );
@@ -157,14 +157,14 @@ const missingOf =
   ({ path }: v.BaseIssue<unknown>): string => {
     const field = fields[`${path?.[0].key}`]!;
     const about = v.getDescription(field);
-    return v.safeParse(field, undefined).issues?.[0].message ?? `is missing${about === undefined ? '' : `: ${about}`}`;
+    return v.safeParse(field, undefined).issues?.[0].message ?? `is missing${about === undefined ? '' : `. ${about}`}`;
   };
 
 /** `within`: the object's name; empty for the body. */
 const unknownField = (within: string, name: string, known: readonly string[]): string =>
   within === ''
-    ? `there is no field ${name}: ${inWords(known, 'and')} are possible`
-    : `${within} has no ${name}; it may have ${known.join(', ')}`;
+    ? `unknown field ${name}: the valid fields are ${inWords(known, 'and')}`
+    : `${within} has an unknown field ${name}: the valid fields are ${known.join(', ')}`;
 
 /** Joins words by commas, and the last two by `last`. */
 export const inWords = (words: readonly string[], last: string): string =>

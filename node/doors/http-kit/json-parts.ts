@@ -92,7 +92,7 @@ export class JsonParts {
       if (namesBytes > namesBytesMax)
         throw new BrokerError(
           'content-too-large',
-          `the names of the fields in ${this.#what} have more than ${namesBytesMax} bytes (http.value.bytes.max)`,
+          `the field names in ${this.#what} total more than ${namesBytesMax} bytes (http.value.bytes.max)`,
         );
       const name = this.parse({ start: at, end: nameEnd });
       at = this.#afterSpace(nameEnd);
@@ -231,7 +231,7 @@ export class JsonParts {
   }
 
   #refusal(from: number, text: string, found: JsonProblem | null) {
-    if (found === null) return badRequest(`${this.#what} is no JSON`);
+    if (found === null) return badRequest(`${this.#what} is not valid JSON`);
     const bytes = this.#bytes;
     const at = from + Buffer.byteLength(text.slice(0, found.at));
     let [line, lineStart] = [1, 0];
@@ -241,7 +241,7 @@ export class JsonParts {
       line++;
     }
     const column = bytes.toString('utf8', lineStart, at).length + 1;
-    return badRequest(`${this.#what} is no JSON: line ${line}, column ${column} has ${found.text}`);
+    return badRequest(`${this.#what} is not valid JSON: line ${line}, column ${column} has ${found.text}`);
   }
 
   /** Returns the offset of the character before the space before `at`: errors tell whether it is a comma. */

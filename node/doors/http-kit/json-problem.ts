@@ -86,24 +86,24 @@ function problemAt(text: string, at: number, place: Place): JsonProblem {
 }
 
 const needed: Readonly<Record<Place, string>> = {
-  value: 'where a value is missing',
-  'first item': 'where a value is missing',
-  name: 'where a name in "double quotes" is missing',
-  'first name': 'where a name in "double quotes" is missing',
-  colon: 'where a colon is missing',
-  comma: 'where a comma is missing, or a bracket is wrong',
+  value: 'where a value was expected',
+  'first item': 'where a value was expected',
+  name: 'where a name in "double quotes" was expected',
+  'first name': 'where a name in "double quotes" was expected',
+  colon: 'where a colon was expected',
+  comma: 'where a comma or a matching bracket was expected',
   end: 'after the end of the JSON',
 };
 
 function describeFound(text: string, at: number, place: Place): string {
   const character = text[at];
-  if (character === undefined) return 'its end, in the middle of a list or an object';
+  if (character === undefined) return 'the end of the input inside an unclosed list or object';
   const word = /^[\p{L}\p{N}_.+-]+/u.exec(text.slice(at, at + 40))?.[0] ?? [...text.slice(at, at + 2)][0]!;
   const found = `'${word === '"' ? word : JSON.stringify(word).slice(1, -1)}'`;
-  if (/^(?:\/[/*]|#)/.test(text.slice(at, at + 2))) return 'a comment: JSON has none';
-  if (/['`‘’“”„«»]/.test(character)) return `${found}: names and texts stand in "double quotes"`;
+  if (/^(?:\/[/*]|#)/.test(text.slice(at, at + 2))) return 'a comment, which JSON does not allow';
+  if (/['`‘’“”„«»]/.test(character)) return `${found}: names and strings must be in "double quotes"`;
   if (/^(?:True|False|None|NaN|undefined|yes|no|on|off)$/.test(word))
-    return `${found}: values are true, false, null, numbers, texts, lists and objects`;
+    return `${found}: a value must be true, false, null, a number, a string, a list or an object`;
   return `${found} ${needed[place]}`;
 }
 
@@ -115,11 +115,11 @@ function textEnd(text: string, start: number): number | JsonProblem {
     if (character === '"') return at + 1;
     const end = endOf(escapeSequence, text, at);
     if (end > at) at = end;
-    else if (character === undefined) return { at: start, text: 'a text without its closing quote' };
-    else if (character === '\\') return { at, text: 'a single backslash in a text: write it twice, as in "^a\\\\.b$"' };
+    else if (character === undefined) return { at: start, text: 'a string without a closing quote' };
+    else if (character === '\\') return { at, text: 'a single backslash in a string: write it twice, as in "^a\\\\.b$"' };
     else if (character === '\n' || character === '\r')
-      return { at, text: 'the end of a line in a text: a quote is missing before it' };
-    else return { at, text: `the control character ${JSON.stringify(character).slice(1, -1)} in a text` };
+      return { at, text: 'a line break in a string: the closing quote may be missing' };
+    else return { at, text: `the control character ${JSON.stringify(character).slice(1, -1)} in a string` };
   }
 }
 

@@ -54,13 +54,13 @@ export interface ListLimits {
 }
 
 export const listQuery = {
-  columns: f.optional(f.about(f.text, 'only these fields, with commas between them: `name,message_stats.publish`')),
-  sort: f.optional(f.about(f.text, 'the field to sort by')),
+  columns: f.optional(f.about(f.text, 'A comma-separated list of the fields to return, such as `name,message_stats.publish`.')),
+  sort: f.optional(f.about(f.text, 'The field to sort by.')),
   sort_reverse: f.queryFlag,
-  page: f.optional(f.about(f.numeric(f.wholeNumber(1)), 'the answer is this page, and no plain list')),
-  page_size: f.optional(f.about(f.numeric(f.wholeNumber(1, 500)), 'with `page`'), 100),
-  name: f.optional(f.about(f.text, 'with `page`: only rows whose names contain this')),
-  use_regex: f.about(f.queryFlag, '`name` is a regular expression'),
+  page: f.optional(f.about(f.numeric(f.wholeNumber(1)), 'The page number. If it is set, the response is a page object instead of a plain list.')),
+  page_size: f.optional(f.about(f.numeric(f.wholeNumber(1, 500)), 'The number of rows per page. Applies only with `page`.'), 100),
+  name: f.optional(f.about(f.text, 'Returns only rows whose name contains this string. Applies only with `page`.')),
+  use_regex: f.about(f.queryFlag, 'If true, `name` is treated as a regular expression.'),
 };
 export type ListQuery = f.Values<typeof listQuery>;
 
@@ -93,7 +93,7 @@ export async function list<T, Row extends Description>(
   const { total, sorted } = await (isShared ? shelf.get(JSON.stringify(wanted), arrange) : arrange());
   if (number === undefined) return new Rows(() => described(sorted, kind, columns, turns));
   const pages = Math.max(1, Math.ceil(sorted.length / size));
-  if (number > pages) throw badRequest(`there is no page ${number}: there are ${pages}`);
+  if (number > pages) throw badRequest(`page ${number} does not exist: the last page is ${pages}`);
   const items: Row[] = [];
   const there = sorted.slice((number - 1) * size, number * size).filter((record) => kind.isThere?.(record) !== false);
   for await (const some of described(there, kind, columns, turns)) items.push(...some);

@@ -49,7 +49,7 @@ export const shortTextProblem = (text: string): string | null =>
   Buffer.byteLength(text) > shortStringBytesMax ? `is longer than ${shortStringBytesMax} bytes` : null;
 
 export function shortText(value: unknown, what: string): string {
-  const problem = typeof value === 'string' ? shortTextProblem(value) : 'must be text';
+  const problem = typeof value === 'string' ? shortTextProblem(value) : 'must be a string';
   if (problem !== null) throw badRequest(`${what} ${problem}`);
   return wellFormed(value as string);
 }
@@ -59,7 +59,7 @@ export function readBase64(value: unknown, what: string): Buffer {
   const text = typeof value === 'string' ? withoutSpace(value).replace(/={1,2}$/, '') : null;
   const bytes = Buffer.from(text ?? '', 'base64');
   if (text === null || text.length % 4 === 1 || bytes.length !== Math.floor((text.length * 3) / 4))
-    throw badRequest(`${what} is no base64`);
+    throw badRequest(`${what} is not valid base64`);
   return bytes;
 }
 
@@ -103,7 +103,7 @@ export function readArguments(value: unknown, what: string, depth = 1): Argument
 
 function argumentAt(holder: object, key: string | number, what: string, depth: number): ArgumentValue {
   const value: unknown = Reflect.get(holder, key);
-  if (depth > tableDepthMax) throw badRequest(`${what} is nested too deep`);
+  if (depth > tableDepthMax) throw badRequest(`${what} is nested too deeply`);
   if (Array.isArray(value)) return value.map((_, i) => argumentAt(value, i, `${what}[${i}]`, depth + 1));
   if (Number.isInteger(value) && !Number.isSafeInteger(value))
     return largeInteger(value as number, writtenInteger(holder, key), what);
