@@ -33,10 +33,10 @@ export const Vhost = v.object({
   name: text,
   description: text,
   tags: texts,
-  default_queue_type: about(text, '`undefined` if there is none'),
+  default_queue_type: about(text, 'The default queue type, or the string `undefined` if none is set.'),
   metadata: v.object({ description: text, tags: texts, default_queue_type: v.optional(text) }),
   tracing: flag,
-  cluster_state: about(v.record(text, text), 'for each node `running` or `nodedown`'),
+  cluster_state: about(v.record(text, text), 'The state of each node: `running` or `nodedown`.'),
 });
 export type Vhost = Shape<typeof Vhost>;
 
@@ -64,14 +64,14 @@ export type Change = Shape<typeof Change>;
 export const AuditEntry = v.object({
   ...deed,
   node: text,
-  result: about(text, '`ok`, or why it was refused'),
+  result: about(text, '`ok`, or the reason why the action was rejected.'),
   ...optional({ vhost: text, object: text, details: table }),
 });
 export type AuditEntry = Shape<typeof AuditEntry>;
 
 export const AuditLog = v.object({
   items: v.array(AuditEntry),
-  missing_nodes: about(v.array(integer), 'numbers of the nodes that did not answer'),
+  missing_nodes: about(v.array(integer), 'The numbers of the nodes that did not respond.'),
 });
 export type AuditLog = Shape<typeof AuditLog>;
 

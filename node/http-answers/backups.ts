@@ -6,23 +6,23 @@ import { about, flag, integer, type Shape, text, time } from './parts.ts';
 export const BackupSource = v.object({
   cluster_id: text,
   cluster_name: text,
-  encrypted: about(flag, 'this node encrypts its disk'),
-  restoring: about(flag, 'a full restore into this cluster has not ended'),
+  encrypted: about(flag, 'True if this node encrypts its data on disk.'),
+  restoring: about(flag, 'True if a full restore into this cluster has not finished.'),
   rescued_logs: about(
     v.nullable(v.array(v.object({ group: integer, term: integer, index: integer }))),
-    'where the logs of this node ended when it was rescued; null: it is part of its cluster',
+    'For a rescued node, the position at which each of its Raft logs ended. Null if the node is a normal cluster member.',
   ),
-  damaged: about(v.array(integer), 'the groups whose replicas on this node are damaged'),
-  groups: about(v.array(integer), 'the groups of queues and of streams'),
+  damaged: about(v.array(integer), 'The Raft groups whose replicas on this node are damaged.'),
+  groups: about(v.array(integer), 'The Raft groups that store queues or streams.'),
 });
 export type BackupSource = Shape<typeof BackupSource>;
 
-const GroupCut = v.object({ cut: text, group: integer, node: about(integer, 'the node that keeps the copy') });
+const GroupCut = v.object({ cut: text, group: integer, node: about(integer, 'The node that keeps the snapshot.') });
 
 export const BackupCut = v.object({ time, metadata: GroupCut, shards: v.array(GroupCut), streams: v.array(GroupCut) });
 export type BackupCut = Shape<typeof BackupCut>;
 
-export const RestoreNotes = v.object({ notes: about(v.array(text), 'what was left out, and why') });
+export const RestoreNotes = v.object({ notes: about(v.array(text), 'The items that were skipped, with the reasons.') });
 export type RestoreNotes = Shape<typeof RestoreNotes>;
 
 export const RestoreRun = v.object({
@@ -30,12 +30,12 @@ export const RestoreRun = v.object({
     v.nullable(
       v.object({
         backup: text,
-        began: about(integer, 'tells it from other restores of this backup, which bring the messages again'),
-        isAlone: about(flag, 'it has found the cluster empty, and may have changed it since'),
-        queuesDone: about(v.optional(integer), 'so many queues have their messages, and are not looked at again'),
+        began: about(integer, 'The start time. It distinguishes this restore from other restores of the same backup, each of which adds the messages again.'),
+        isAlone: about(flag, 'True if this restore found the cluster empty. It may have changed the cluster since then.'),
+        queuesDone: about(v.optional(integer), 'The number of queues whose messages are fully restored. These queues are not checked again.'),
       }),
     ),
-    'the full restore that has not ended',
+    'The full restore that is in progress, or null.',
   ),
 });
 export type RestoreRun = Shape<typeof RestoreRun>;
@@ -46,24 +46,24 @@ export type RestoreSubscriptions = Shape<typeof RestoreSubscriptions>;
 
 export const RestoreSite = v.object({
   cluster_id: text,
-  restored: about(v.nullable(text), 'the backup whose full restore has ended last'),
-  consumed: about(v.nullable(text), 'names a queue that has a consumer'),
-  occupied: about(v.nullable(text), 'names a queue or stream that has messages; null: the cluster has none'),
+  restored: about(v.nullable(text), 'The backup used by the most recently finished full restore, or null.'),
+  consumed: about(v.nullable(text), 'A queue that has a consumer, or null if there is none.'),
+  occupied: about(v.nullable(text), 'A queue or stream that contains messages, or null if the cluster has no messages.'),
 });
 export type RestoreSite = Shape<typeof RestoreSite>;
 
 export const RestoreState = v.object({
   state: about(
     v.picklist(['absent', 'free', 'taken', 'restoring', 'open']),
-    '`taken`: it has other messages. `open`: the restore of a stream has ended',
+    "The restore state. `taken` means that the queue or stream contains other messages. `open` means that the stream's restore has finished.",
   ),
-  position: about(integer, 'the messages that a queue has taken of this series, or the next offset of a stream'),
-  held: about(integer, 'the messages that a queue has now'),
+  position: about(integer, 'For a queue, the number of messages from this series that it has accepted. For a stream, the next offset.'),
+  held: about(integer, 'The number of messages currently in the queue.'),
   stream: flag,
-  run: about(v.nullable(integer), 'when the full restore began that has not ended'),
-  rival: about(v.nullable(text), 'another restore of it has not ended: the backup of that one'),
-  has_readers: about(flag, 'a `free` stream has readers, other than those of Kafka or Redis'),
-  max_age: about(v.nullable(integer), 'milliseconds for which a stream keeps records; null: no limit'),
+  run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
+  rival: about(v.nullable(text), 'If another restore of this queue or stream is unfinished, the backup that it uses. Otherwise null.'),
+  has_readers: about(flag, 'True if a stream in the state `free` has readers other than Kafka or Redis clients.'),
+  max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });
 export type RestoreState = Shape<typeof RestoreState>;
 

@@ -6,7 +6,7 @@ import { about, flag, integer, number, optional, type Shape, table, text, time }
 
 const peer = { peer_host: text, peer_port: integer };
 const owner = { node: text, user: text, user_who_performed_action: text, vhost: text };
-const ownName = { user_provided_name: v.optional(about(text, 'the name that the client gave to its connection')) };
+const ownName = { user_provided_name: v.optional(about(text, 'The connection name that the client provided.')) };
 const absent = v.nullable(text);
 
 export const Connection = v.object({
@@ -29,7 +29,7 @@ export const Connection = v.object({
   ...optional({
     ...{ recv_oct_details: Details, send_oct_details: Details },
     ...{ auth_mechanism: text, channel_max: integer, frame_max: integer },
-    timeout: about(integer, 'seconds between heartbeats'),
+    timeout: about(integer, 'The heartbeat interval, in seconds.'),
     ...{ ssl_protocol: absent, ssl_key_exchange: absent, ssl_cipher: absent, ssl_hash: absent },
     ...{ peer_cert_issuer: absent, peer_cert_validity: absent },
   }),
@@ -47,15 +47,15 @@ export const Consumer = v.object({
   ack_required: flag,
   exclusive: flag,
   prefetch_count: integer,
-  consumer_timeout: about(integer, 'milliseconds; 0: none'),
+  consumer_timeout: about(integer, 'The consumer timeout in milliseconds. 0 means no timeout.'),
   active: flag,
   activity_status: v.picklist(['up', 'waiting']),
   arguments: table,
   ...optional({
     messages_unacknowledged: integer,
-    ack_rate: about(number, 'acknowledgements per second'),
-    next_offset: about(v.nullable(integer), 'of a stream: all records before it are acknowledged'),
-    selector: about(text, 'it gets only the messages that this selector of JMS is true for; cut to 255 bytes'),
+    ack_rate: about(number, 'Acknowledgements per second.'),
+    next_offset: about(v.nullable(integer), 'For a stream consumer, the offset before which all records are acknowledged.'),
+    selector: about(text, "The consumer's JMS selector, truncated to 255 bytes. The consumer receives only messages that match it."),
   }),
 });
 export type Consumer = Shape<typeof Consumer>;
@@ -75,6 +75,6 @@ export const Channel = v.object({
   messages_unconfirmed: integer,
   messages_uncommitted: integer,
   acks_uncommitted: integer,
-  consumer_details: v.optional(about(v.array(Consumer), 'not in lists')),
+  consumer_details: v.optional(about(v.array(Consumer), "The channel's consumers. Omitted when channels are listed.")),
 });
 export type Channel = Shape<typeof Channel>;

@@ -21,7 +21,7 @@ export const Overview = v.object({
     queues: integer,
     exchanges: integer,
   }),
-  stream_count: about(integer, 'streams among the queues of `object_totals`'),
+  stream_count: about(integer, 'The number of streams included in the queue count in `object_totals`.'),
   listeners: v.array(Listener),
   missing_nodes: v.array(MissingNode),
 });
@@ -38,9 +38,9 @@ export const ClusterNode = v.object({
   cluster_links: v.array(v.object({ peer_addr: text })),
   listeners: v.array(Listener),
   ...optional({
-    processes: about(v.array(v.object(ofProcess)), 'if the node has several'),
+    processes: about(v.array(v.object(ofProcess)), "The node's processes. Present only if the node runs more than one."),
     // A node that does not answer has none of these.
-    ...{ version: text, uptime: about(integer, 'milliseconds'), processors: integer, run_queue: integer },
+    ...{ version: text, uptime: about(integer, "The node's uptime, in milliseconds."), processors: integer, run_queue: integer },
     ...{ mem_used: integer, mem_limit: integer, mem_alarm: flag },
     ...{ fd_used: integer, fd_total: integer, proc_used: integer, proc_total: integer },
     ...{ sockets_used: integer, sockets_total: integer },
@@ -52,8 +52,8 @@ export type ClusterNode = Shape<typeof ClusterNode>;
 export const NodeMemory = v.object({
   memory: open(
     v.looseObject({
-      other_proc: about(integer, 'the heap, in bytes'),
-      binary: about(integer, 'buffers outside of the heap'),
+      other_proc: about(integer, 'The size of the heap, in bytes.'),
+      binary: about(integer, 'The size of the buffers outside the heap, in bytes.'),
       total: v.object({ rss: integer, allocated: integer, erlang: integer }),
     }),
   ),
@@ -62,12 +62,12 @@ export type NodeMemory = Shape<typeof NodeMemory>;
 
 export const Finding = v.object({
   severity: v.picklist(['critical', 'warning']),
-  kind: about(text, 'the rule that found the problem'),
+  kind: about(text, 'The rule that detected the problem.'),
   object: v.object({ kind: text, name: text, ...optional({ vhost: text, node: text, topic: text }) }),
   since: time,
   text,
   cause: text,
-  hint: about(text, 'what to do'),
+  hint: about(text, 'The suggested action.'),
 });
 export type Finding = Shape<typeof Finding>;
 
@@ -95,7 +95,7 @@ export const Checkup = v.object({
   nodes: v.array(
     v.object({
       ...{ name: text, version: text, runtime: text, system: text, connected_to: texts },
-      settings: v.optional(about(v.record(text, text), 'settings that should be equal on all nodes')),
+      settings: v.optional(about(v.record(text, text), 'The settings that should have the same value on all nodes.')),
       clock: v.nullable(v.object({ ahead_milliseconds: number, accuracy_milliseconds: number })),
       disk: v.object({
         problem: v.nullable(text),
@@ -110,8 +110,8 @@ export type Checkup = Shape<typeof Checkup>;
 export const Drain = v.object({
   node: text,
   drained: flag,
-  safe: about(flag, 'the node can be stopped'),
-  reasons: about(texts, 'why it is not safe'),
+  safe: about(flag, 'True if the node can be stopped safely.'),
+  reasons: about(texts, 'The reasons why the node cannot be stopped safely.'),
   leads: texts,
   connections: integer,
 });
@@ -126,10 +126,10 @@ export const Upgrade = v.object({
 export type Upgrade = Shape<typeof Upgrade>;
 
 export const Replication = v.object({
-  replication: about(integer, 'the value in force'),
-  replicas: about(integer, 'what each shard gets: less than `replication` if there are too few nodes'),
-  shards: about(integer, 'of queues and of streams'),
-  pending: about(integer, 'shards that still get or lose replicas; 0: the change is done'),
+  replication: about(integer, 'The current replication factor.'),
+  replicas: about(integer, 'The number of replicas per shard. It is lower than `replication` if the cluster has too few nodes.'),
+  shards: about(integer, 'The number of shards, for both queues and streams.'),
+  pending: about(integer, 'The number of shards that are still adding or removing replicas. 0 means that the change is complete.'),
 });
 export type Replication = Shape<typeof Replication>;
 
@@ -140,16 +140,16 @@ export const FeatureFlag = v.object({
 export type FeatureFlag = Shape<typeof FeatureFlag>;
 
 const member = { node: integer, name: text, state: text, up: flag, peer: text };
-const voters = about(v.array(integer), 'numbers of nodes');
+const voters = about(v.array(integer), 'A list of node numbers.');
 
 export const ClusterView = about(
   open(
     v.object({
       ...{ clusterName: text, clusterId: text, node: integer, name: text },
-      alarm: about(v.nullable(text), 'why publishers are paused'),
-      ...optional({ replication: about(integer, 'the value in force; earlier releases leave it out') }),
+      alarm: about(v.nullable(text), 'The reason why publishers are blocked, or null.'),
+      ...optional({ replication: about(integer, 'The current replication factor. Earlier releases omit this field.') }),
       ...optional({
-        protections: about(v.record(text, text), 'security settings that a joining node needs, with example values'),
+        protections: about(v.record(text, text), 'The security settings that a joining node needs, with example values.'),
       }),
       nodes: v.array(
         open(
@@ -157,8 +157,8 @@ export const ClusterView = about(
             ...{ ...member, amqp: text, http: text },
             ...optional({
               zone: text,
-              doors: about(v.record(text, text), 'the address of each protocol'),
-              processes: about(v.array(open(v.object(member))), 'if the node has several'),
+              doors: about(v.record(text, text), 'The listener address for each protocol.'),
+              processes: about(v.array(open(v.object(member))), "The node's processes. Present only if the node runs more than one."),
             }),
           }),
         ),
@@ -167,13 +167,13 @@ export const ClusterView = about(
         v.object({
           group: integer,
           voters,
-          target: about(v.nullable(voters), 'null: no replica is being moved'),
-          leader: about(integer, '0: none is known'),
+          target: about(v.nullable(voters), 'The nodes that will hold the replicas after a move. Null if no replica is being moved.'),
+          leader: about(integer, "The leader's node number. 0 means that no leader is known."),
         }),
       ),
     }),
   ),
-  'Has more fields, about the groups, the log and the disk of this node.',
+  "The cluster status. Additional fields describe this node's Raft groups, log and disk.",
 );
 export type ClusterView = Shape<typeof ClusterView>;
 

@@ -4,10 +4,10 @@ import * as v from 'valibot';
 import { about, number, optional, type pageFields, type Shape, text, time } from './parts.ts';
 
 export const Problem = v.object({
-  error: about(text, 'the kind of the error, for programs'),
+  error: about(text, 'A machine-readable error type.'),
   ...optional({
-    reason: about(text, 'what is wrong, and what to do'),
-    detail: about(text, 'names the missing thing where `error` and `reason` have the words of RabbitMQ'),
+    reason: about(text, 'A description of the problem and how to fix it.'),
+    detail: about(text, "Identifies the missing object when `error` and `reason` contain RabbitMQ's generic text."),
   }),
 });
 export type Problem = Shape<typeof Problem>;
@@ -15,14 +15,14 @@ export type Problem = Shape<typeof Problem>;
 export type Page<Row> = { readonly [Name in keyof typeof pageFields]: number } & { readonly items: readonly Row[] };
 
 export const Details = v.object({
-  rate: about(number, 'change per second'),
+  rate: about(number, 'The rate of change per second.'),
   ...optional({ samples: v.array(v.object({ sample: number, timestamp: time })), avg_rate: number, avg: number }),
 });
 export type Details = Shape<typeof Details>;
 
 export const Counts = about(
   v.record(text, v.union([number, Details])),
-  'Each count, such as `publish`, comes with its rate in `publish_details`. A count that is not known is left out.',
+  'Counters and their rates. For example, the rate of `publish` is in `publish_details`. A counter whose value is unknown is omitted.',
 );
 export type Counts = Shape<typeof Counts>;
 

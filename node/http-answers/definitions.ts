@@ -3,10 +3,10 @@
 import * as v from 'valibot';
 import { about, flag, integer, optional, type Shape, table, text, texts } from './parts.ts';
 
-const vhost = v.optional(about(text, 'left out in the definitions of one virtual host'));
-const ignored = v.pipe(v.unknown(), v.description('of RabbitMQ; it has no effect'));
+const vhost = v.optional(about(text, 'The virtual host. Omitted in the definitions of a single virtual host.'));
+const ignored = v.pipe(v.unknown(), v.description('Accepted for compatibility with RabbitMQ. It has no effect.'));
 const limits = v.record(text, integer);
-const accounts = v.optional(about(table, 'for an SQS queue: the virtual hosts that its ARNs mean; null is its own'));
+const accounts = v.optional(about(table, "For an SQS queue, the virtual host that each account in its ARNs refers to. Null means the queue's own virtual host."));
 
 /** The items of each section. Imports take the names of fields from here, to find misspelt ones. */
 const item = {
@@ -32,7 +32,7 @@ const item = {
     vhost,
     component: text,
     value: v.unknown(),
-    inactive: v.optional(about(flag, 'a push that cannot be read, or whose user was deleted; imports leave it out')),
+    inactive: v.optional(about(flag, 'True for a push that cannot be read or whose user was deleted. Imports skip inactive items.')),
     accounts,
   }),
   global_parameters: v.object({ name: text, value: v.unknown() }),
@@ -63,7 +63,7 @@ const sections = Object.fromEntries(Object.entries(item).map(([name, one]) => [n
 /** A generated client would add empty lists and objects for the fields that a topic does not have, and these have a meaning. So it gets no fields. */
 const topics = v.pipe(
   sections.topics,
-  v.metadata({ items: { type: 'object', additionalProperties: true, description: 'as an export has it' } }),
+  v.metadata({ items: { type: 'object', additionalProperties: true, description: 'A topic, in the same format as in an export.' } }),
 );
 
 export const Definitions = v.object(
@@ -72,20 +72,20 @@ export const Definitions = v.object(
 export type Definitions = Shape<typeof Definitions>;
 
 export const Imported = v.object({
-  imported: about(v.record(text, integer), 'the number of items of each section'),
-  skipped: about(texts, 'what was left out, and why'),
+  imported: about(v.record(text, integer), 'The number of imported items in each section.'),
+  skipped: about(texts, 'The items that were skipped, with the reasons.'),
   warnings: v.optional(
-    about(texts, 'stored pushes and shovels that do not fit the cluster, and users chosen for shovels'),
+    about(texts, 'Warnings, such as imported pushes and shovels that cannot run in this cluster, or users that were assigned to shovels automatically.'),
   ),
 });
 export type Imported = Shape<typeof Imported>;
 
 export const ImportCheck = v.object({
-  imported: about(v.record(text, integer), 'the number of items of each section that an import would take'),
-  invalid: about(texts, 'problems that stop every import'),
-  unsupported: about(texts, 'problems that stop an import without `?skip=unsupported`'),
-  skipped: about(texts, 'what an import would leave out, and why'),
+  imported: about(v.record(text, integer), 'The number of items in each section that would be imported.'),
+  invalid: about(texts, 'Problems that always make the import fail.'),
+  unsupported: about(texts, 'Problems that make the import fail unless `?skip=unsupported` is set.'),
+  skipped: about(texts, 'The items that would be skipped, with the reasons.'),
   warnings: texts,
-  is_complete: about(v.boolean(), 'false if the check stopped because of too many problems'),
+  is_complete: about(v.boolean(), 'False if the check stopped early because it found too many problems.'),
 });
 export type ImportCheck = Shape<typeof ImportCheck>;

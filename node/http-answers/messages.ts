@@ -21,29 +21,29 @@ const content = {
   properties: Properties,
   payload: text,
   payload_encoding: v.picklist(['string', 'base64']),
-  ...optional({ key_base64: about(text, 'the header `x-kafka-key`, if it is bytes and not text') }),
+  ...optional({ key_base64: about(text, 'The `x-kafka-key` header in base64. Present only if the key is binary.') }),
 };
 
 export const RecordSchema = v.object({
   format: v.picklist(['AVRO', 'PROTOBUF', 'JSON']),
-  texts: about(texts, 'the schema, and then all that it refers to'),
+  texts: about(texts, 'The schema, followed by all the schemas that it references.'),
 });
 export type RecordSchema = Shape<typeof RecordSchema>;
 
 export const Message = v.object({
   ...content,
   ...optional({
-    message_count: about(integer, 'messages that remain in the queue'),
-    offset: about(integer, 'of a record of a stream'),
-    time: about(integer, 'of a record of a stream, in milliseconds since 1970'),
+    message_count: about(integer, 'The number of messages that remain in the queue.'),
+    offset: about(integer, 'For a stream record, its offset.'),
+    time: about(integer, 'For a stream record, its time in milliseconds since the Unix epoch.'),
   }),
 });
 export type Message = Shape<typeof Message>;
 
-const id = about(text, 'unique in its queue, and the same at each delivery');
+const id = about(text, 'The message ID. It is unique within the queue and does not change on redelivery.');
 
 export const LeasedMessage = v.object({
-  handle: about(text, 'settles or extends the lease, through any node'),
+  handle: about(text, 'The handle with which to settle the message or extend its lease. It works on any node.'),
   id,
   ...content,
   failures: integer,
@@ -56,11 +56,11 @@ export type Received = Shape<typeof Received>;
 
 export const Published = v.object({
   id: v.nullable(id),
-  repeat: about(flag, 'an earlier message had the same idempotency key, and this is its id'),
+  repeat: about(flag, 'True if an earlier message had the same idempotency key. `id` is then the ID of that earlier message.'),
 });
 export type Published = Shape<typeof Published>;
 
-const outcome = { status: about(integer, 'as of a request for it alone'), ...optional(Problem.entries) };
+const outcome = { status: about(integer, 'The HTTP status that a request for this item alone would have returned.'), ...optional(Problem.entries) };
 const publishes = v.array(v.object({ ...outcome, ...optional(Published.entries) }));
 const leases = v.array(v.object(outcome));
 
@@ -72,11 +72,11 @@ export type Settled = Shape<typeof Settled>;
 
 export const BatchProblem = about(
   v.object({ ...Problem.entries, ...optional({ messages: publishes, leases }) }),
-  'The error of the first item that failed, with the outcomes of all items in order.',
+  'The error of the first item that failed, with the results of all items in request order.',
 );
 export type BatchProblem = Shape<typeof BatchProblem>;
 
-const routed = about(flag, 'false: no queue took it');
+const routed = about(flag, 'False if the message was not routed to any queue.');
 
 export const Routed = v.object({ routed });
 export type Routed = Shape<typeof Routed>;
@@ -85,7 +85,7 @@ export const RoutedBatch = v.object({ messages: v.array(v.object(optional({ rout
 export type RoutedBatch = Shape<typeof RoutedBatch>;
 
 export const FoundMessage = v.object({
-  ...optional({ id: about(text, 'in a queue: names it for a replay'), partition: integer, offset: integer }),
+  ...optional({ id: about(text, 'For a message in a queue, the ID with which to replay it.'), partition: integer, offset: integer }),
   time: v.nullable(time),
   ...content,
 });
@@ -93,7 +93,7 @@ export type FoundMessage = Shape<typeof FoundMessage>;
 
 export const SearchStep = v.object({
   matches: v.array(FoundMessage),
-  cursor: about(v.nullable(text), 'for the next step; null: the search is done'),
+  cursor: about(v.nullable(text), 'The cursor for the next request. Null means that the search is complete.'),
   searched: integer,
   total: integer,
   not_searched: v.object({ leased: integer, delayed: integer, unreadable: integer }),

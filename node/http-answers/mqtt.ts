@@ -10,27 +10,27 @@ export const MqttSubscription = v.object({
   no_local: flag,
   retain_as_published: flag,
   subscription_id: v.nullable(integer),
-  shared_queue: about(v.nullable(text), 'where the messages of a shared subscription wait'),
+  shared_queue: about(v.nullable(text), 'For a shared subscription, the queue that stores its messages.'),
 });
 export type MqttSubscription = Shape<typeof MqttSubscription>;
 
 export const MqttSession = v.object({
-  name: about(text, 'the client id'),
+  name: about(text, 'The MQTT client ID.'),
   vhost: text,
-  queue: about(v.nullable(text), 'null: a clean session, which ends with its connection'),
-  expiry_seconds: about(v.nullable(number), 'how long the session outlasts its last connection; null: for ever'),
-  connected: about(v.nullable(flag), "null: unknown, because the queue's shard does not answer"),
+  queue: about(v.nullable(text), "The session's queue. Null for a clean session, which ends when its connection closes."),
+  expiry_seconds: about(v.nullable(number), 'The number of seconds for which the session is kept after the client disconnects. Null means forever.'),
+  connected: about(v.nullable(flag), "Whether the client is connected. Null if this is unknown because the queue's shard is not responding."),
   ...optional({
-    connection: about(Connection, 'of another user: only with the tag `monitoring`'),
+    connection: about(Connection, "The client's connection. Viewing another user's connection requires the tag `monitoring`."),
     // A clean session has none of these.
     ...{ messages: integer, messages_ready: integer, messages_unacknowledged: integer, message_bytes: integer },
     subscription_count: integer,
-    subscriptions: about(v.array(MqttSubscription), 'not in lists'),
+    subscriptions: about(v.array(MqttSubscription), "The session's subscriptions. Omitted when sessions are listed."),
   }),
 });
 export type MqttSession = Shape<typeof MqttSession>;
 
 export const ImportedRetained = v.object({
-  payload: about(text, 'in base64; empty if the topic has no imported message'),
+  payload: about(text, 'The payload in base64. Empty if no message was imported for the topic.'),
 });
 export type ImportedRetained = Shape<typeof ImportedRetained>;

@@ -16,7 +16,7 @@ export const flag = v.boolean();
 // Without a format, generators of clients take 32 bits.
 export const number = v.pipe(v.number(), v.metadata({ format: 'double' }));
 export const integer = v.pipe(v.number(), v.integer(), v.metadata({ format: 'int64' }));
-export const time = about(integer, 'milliseconds since 1970');
+export const time = about(integer, 'A time in milliseconds since the Unix epoch.');
 export const isoTime = v.pipe(text, v.metadata({ format: 'date-time' }));
 /** An object with any fields. */
 export const table = v.record(text, v.unknown());
@@ -37,7 +37,7 @@ export const arrayOf = <Item extends v.GenericSchema>(item: Item) => v.array(ite
 export const anyOf = <const Forms extends v.UnionOptions>(...forms: Forms) => v.union(forms);
 
 export const pageFields = {
-  filtered_count: about(integer, 'rows that match `name`, on all pages'),
+  filtered_count: about(integer, 'The number of rows that match `name`, across all pages.'),
   item_count: integer,
   page: integer,
   page_count: integer,

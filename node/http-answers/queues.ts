@@ -8,63 +8,63 @@ import { about, flag, integer, number, optional, type Shape, table, text, texts,
 const known = v.nullable(integer);
 
 export const Retention = v.object({
-  milliseconds: about(v.nullable(number), 'null: no limit'),
-  bytes: about(v.nullable(number), 'null: no limit'),
+  milliseconds: about(v.nullable(number), 'The retention time in milliseconds. Null means no limit.'),
+  bytes: about(v.nullable(number), 'The retention size in bytes. Null means no limit.'),
   compacted: flag,
 });
 export type Retention = Shape<typeof Retention>;
 
 export const Redrive = v.object({
-  to: about(v.nullable(text), 'null: each message goes to the queue that it died in'),
+  to: about(v.nullable(text), 'The destination queue. Null means that each dead letter is sent back to its source queue.'),
   per_second: integer,
   state: v.picklist(['running', 'done', 'cancelled', 'failed']),
   total: integer,
   moved: integer,
-  on_their_way: about(integer, 'moved messages that have not reached their queue yet'),
+  on_their_way: about(integer, 'The number of moved messages that have not reached their destination queue yet.'),
   started_at: time,
 });
 export type Redrive = Shape<typeof Redrive>;
 
 export const StreamReader = v.object({
-  name: about(text, 'the consumer tag'),
+  name: about(text, 'The consumer tag.'),
   next_offset: known,
-  behind: about(known, 'records that it has not acknowledged'),
-  connection: about(v.nullable(text), 'null: it is not connected, and the stream keeps its place'),
-  push: v.optional(about(text, 'the reader is this push, which needs no connection')),
+  behind: about(known, 'The number of records that the reader has not acknowledged.'),
+  connection: about(v.nullable(text), "The reader's connection. Null if the reader is disconnected; the stream still stores its offset."),
+  push: v.optional(about(text, 'If the reader is a push, the name of the push. A push has no connection.')),
   ...optional({ channel: integer, client: v.nullable(text), user: text, node: text, ack_rate: v.nullable(number) }),
 });
 export type StreamReader = Shape<typeof StreamReader>;
 
 export const StreamGroup = v.object({
   name: text,
-  pending: v.optional(about(integer, 'only for a group of Redis: entries that are delivered and not acknowledged')),
+  pending: v.optional(about(integer, 'For a Redis consumer group, the number of entries that were delivered but not acknowledged.')),
   state: v.nullable(text),
   members: known,
-  next_offset: about(known, 'null: the group has committed no offset here'),
+  next_offset: about(known, "The group's committed offset in this stream. Null if the group has not committed one."),
   behind: known,
-  behind_max: about(known, 'the lag if the group begins at the first record where it has no offset'),
+  behind_max: about(known, 'The lag, assuming that the group starts at the first record if it has no committed offset.'),
 });
 export type StreamGroup = Shape<typeof StreamGroup>;
 
 export const MessageBalance = v.object({
-  received: about(integer, 'equals `present` plus the sum of `removed`'),
+  received: about(integer, 'The number of messages received. It equals `present` plus the sum of `removed`.'),
   present: integer,
   removed: about(
     v.object({
       acknowledged: integer,
-      moved: about(integer, 'by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange'),
+      moved: about(integer, 'Messages moved by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange.'),
       dead_lettered: integer,
       expired: integer,
       dropped_at_limit: integer,
-      rejected: about(integer, 'by a consumer or the delivery limit, or unroutable after a shovel or a delay'),
+      rejected: about(integer, 'Messages rejected by a consumer or at the delivery limit, and messages that were unroutable after a shovel or a delay.'),
       purged: integer,
       deleted_with_queue: integer,
       lost_with_non_durable_queue: integer,
       removed_by_retention: integer,
       compacted: integer,
-      removed_by_client: about(integer, 'by LREM, LTRIM, XTRIM or DeleteRecords'),
+      removed_by_client: about(integer, 'Messages removed by LREM, LTRIM, XTRIM or DeleteRecords.'),
     }),
-    'messages that have left, by reason',
+    'The number of messages removed, by reason.',
   ),
 });
 export type MessageBalance = Shape<typeof MessageBalance>;
@@ -79,7 +79,7 @@ const messageCounts = {
   messages_ready: integer,
   messages_unacknowledged: integer,
   messages_delayed: integer,
-  messages_dlx: about(integer, 'dead letters and redriven messages on their way'),
+  messages_dlx: about(integer, 'The number of dead letters and redriven messages that are in transit to another queue.'),
   messages_details: Details,
   messages_ready_details: Details,
   messages_unacknowledged_details: Details,
@@ -92,28 +92,28 @@ export type QueueTotals = Shape<typeof QueueTotals>;
 export const Queue = v.object({
   ...declared,
   exclusive: flag,
-  state: about(v.picklist(['running', 'down']), '`down`: its shard does not answer, and its counts are left out'),
+  state: about(v.picklist(['running', 'down']), 'The state of the queue. `down` means that its shard is not responding, so its message counts are omitted.'),
   message_stats: Counts,
-  oldest_message_seconds: about(known, 'null: no message is ready'),
-  head_message_timestamp: about(known, 'seconds since 1970'),
+  oldest_message_seconds: about(known, 'The age of the oldest ready message, in seconds. Null if no message is ready.'),
+  head_message_timestamp: about(known, 'The timestamp of the first message, in seconds since the Unix epoch.'),
   ...optional({
     ...messageCounts,
     ...{ message_bytes: integer, consumers: integer, redrive: Redrive },
     ...{ node: text, leader: v.nullable(text), members: texts, online: texts },
-    pushes: about(integer, 'its pushes, if it has any; `consumers` counts them unless they are paused or blocked'),
+    pushes: about(integer, 'The number of pushes that read from the queue, if there are any. `consumers` includes them unless they are paused or blocked.'),
     // Only streams have these.
     ...{ topic: text, partition: integer, retention: Retention, first_offset: integer, next_offset: integer },
     ...{ first_time: v.nullable(time), last_time: v.nullable(time) },
     stable_offset: about(
       integer,
-      'of a stream with transactions: where the first open one begins, or else `next_offset`',
+      'For a stream with transactions, the offset at which the first open transaction starts. It equals `next_offset` if no transaction is open.',
     ),
-    last_offset: about(integer, 'of a stream with transactions: where a reader of `last` begins'),
-    behind: about(known, 'the lag of the slowest reader of a stream'),
-    message_balance: about(MessageBalance, 'not in lists'),
-    consumer_details: about(v.array(Consumer), 'not in lists'),
-    readers: about(v.array(StreamReader), 'of a stream, the slowest one first; not in lists'),
-    groups: about(v.array(StreamGroup), 'consumer groups in a stream, the slowest one first; not in lists'),
+    last_offset: about(integer, 'For a stream with transactions, the offset at which a reader that requests `last` starts.'),
+    behind: about(known, 'For a stream, the lag of its slowest reader.'),
+    message_balance: about(MessageBalance, 'The number of messages received, currently stored and removed. Omitted when queues are listed.'),
+    consumer_details: about(v.array(Consumer), "The queue's consumers. Omitted when queues are listed."),
+    readers: about(v.array(StreamReader), 'For a stream, its readers, slowest first. Omitted when queues are listed.'),
+    groups: about(v.array(StreamGroup), 'For a stream, its consumer groups, slowest first. Omitted when queues are listed.'),
   }),
 });
 export type Queue = Shape<typeof Queue>;
@@ -122,7 +122,7 @@ export const Exchange = v.object({
   ...declared,
   internal: flag,
   message_stats: Counts,
-  topic: v.optional(about(text, 'the topic whose partitions are bound to it')),
+  topic: v.optional(about(text, 'The topic whose partitions are bound to this exchange.')),
 });
 export type Exchange = Shape<typeof Exchange>;
 
@@ -136,19 +136,19 @@ export const Binding = v.object({
   destination_type: v.picklist(['queue', 'exchange']),
   routing_key: text,
   arguments: table,
-  properties_key: about(text, 'names the binding in a path'),
+  properties_key: about(text, 'The key that identifies the binding in a URL path.'),
 });
 export type Binding = Shape<typeof Binding>;
 
 export const DeadLetters = v.object({
   vhost: text,
-  queue: about(text, 'the queue that holds them'),
+  queue: about(text, 'The queue that contains the dead letters.'),
   from_queue: text,
   reason: text,
   exchange: text,
   routing_key: text,
-  messages: about(integer, 'their number among the messages that were looked at'),
-  first: about(number, 'when the first of them died, in milliseconds since 1970'),
+  messages: about(integer, 'The number of dead letters in this group, among the messages that were examined.'),
+  first: about(number, 'The time when the first of these messages was dead-lettered, in milliseconds since the Unix epoch.'),
   last: number,
   looked_at: integer,
   queue_messages: integer,

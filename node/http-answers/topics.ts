@@ -7,16 +7,16 @@ import { Queue, Retention } from './queues.ts';
 const known = v.nullable(integer);
 const protocol = v.picklist(['kafka', 'amqp', 'redis']);
 const settings = v.record(text, text);
-const lagMax = 'the lag if it begins at the first record where it has no offset';
+const lagMax = 'The lag, assuming that reading starts at the first record in partitions without a committed offset.';
 
 export const ListedTopic = v.object({
   name: text,
   vhost: text,
   partitions: integer,
-  plain: about(flag, 'a single stream, without an exchange'),
+  plain: about(flag, 'True if the topic is a single stream without an exchange.'),
   settings,
   retention: Retention,
-  records: about(known, 'null: a partition does not answer'),
+  records: about(known, 'The number of records. Null if a partition is not responding.'),
   bytes: known,
   publish_rate: number,
   read_rate: number,
@@ -25,16 +25,16 @@ export type ListedTopic = Shape<typeof ListedTopic>;
 
 export const TopicReader = v.object({
   protocol,
-  name: about(text, 'of a group or a named reader; other consumers have the name of their connection'),
+  name: about(text, 'The name of the consumer group or named reader. For other consumers, the name of the connection.'),
   partitions: known,
   lag: known,
   lag_max: about(known, lagMax),
-  furthest: about(v.nullable(v.object({ partition: integer, offset: integer })), 'its place where its lag is greatest'),
+  furthest: about(v.nullable(v.object({ partition: integer, offset: integer })), 'The partition in which the reader has its highest lag, and its offset there.'),
   ...optional({
     // Only a consumer group has these.
     ...{ state: v.nullable(text), members: known },
-    pending: about(integer, "entries that a group of Redis's clients has given out, and that are not acknowledged"),
-    push: about(text, 'the reader is this push, which needs no connection'),
+    pending: about(integer, 'For a Redis consumer group, the number of entries that were delivered but not acknowledged.'),
+    push: about(text, 'If the reader is a push, the name of the push. A push has no connection.'),
     // Only a reader by AMQP has these, which are null while it is away.
     ...{ connection: v.nullable(text), client: v.nullable(text) },
   }),
@@ -43,7 +43,7 @@ export type TopicReader = Shape<typeof TopicReader>;
 
 export const Samples = about(
   v.array(v.tuple([number, number])),
-  'Pairs of a time in milliseconds since 1970 and a value, oldest first.',
+  'A list of [time, value] pairs, oldest first. Times are in milliseconds since the Unix epoch.',
 );
 export type Samples = Shape<typeof Samples>;
 
@@ -55,33 +55,33 @@ export const Topic = v.object({
   ...optional({
     held_records: about(
       integer,
-      'of a topic with transactions: the offsets from the first open one on, in all partitions',
+      'For a topic with transactions, the number of offsets from the start of the first open transaction onward, summed over all partitions.',
     ),
-    readers: about(v.array(TopicReader), 'the slowest one first'),
-    readers_complete: about(flag, 'false: a node that may know more groups does not answer'),
+    readers: about(v.array(TopicReader), "The topic's readers, slowest first."),
+    readers_complete: about(flag, 'False if the list of readers may be incomplete because a node is not responding.'),
     history: v.object({
       ...{ publish_rate: Samples, read_rate: Samples, lag_max: Samples },
-      reader: about(v.nullable(text), 'whose lag it is'),
+      reader: about(v.nullable(text), 'The reader whose lag is shown.'),
     }),
   }),
 });
 export type Topic = Shape<typeof Topic>;
 
 export const TopicPartitions = v.object({
-  is_queue: about(flag, 'a queue or plain stream has the name too'),
+  is_queue: about(flag, 'True if a queue or plain stream has the same name as the topic.'),
   partitions: v.array(v.object({ partition: integer, stream: text, routing_key: v.nullable(text) })),
 });
 export type TopicPartitions = Shape<typeof TopicPartitions>;
 
 const group = {
   ...{ vhost: text, name: text, protocol, lag: integer, lag_max: about(integer, lagMax) },
-  state: about(v.nullable(text), 'null for a named reader of AMQP, and a group of Redis'),
+  state: about(v.nullable(text), 'The state of the Kafka consumer group. Null for a named AMQP reader or a Redis consumer group.'),
 };
 const place = { topic: text, partition: integer };
 
 export const ListedGroup = v.object({
   ...group,
-  members: about(known, "for a group of Redis's clients: the most consumers in one of its streams"),
+  members: about(known, 'The number of members. For a Redis consumer group, the highest number of consumers on any one of its streams.'),
   topics: texts,
   partitions: integer,
 });
@@ -92,8 +92,8 @@ export type GroupMember = Shape<typeof GroupMember>;
 
 export const GroupPartition = v.object({
   ...place,
-  offset: about(known, 'null: none is committed'),
-  end: about(known, 'null: the partition does not answer'),
+  offset: about(known, 'The committed offset. Null if none has been committed.'),
+  end: about(known, "The partition's end offset. Null if the partition is not responding."),
   lag: known,
   member: v.nullable(text),
 });

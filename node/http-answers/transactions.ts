@@ -5,23 +5,23 @@ import { about, flag, integer, type Shape, text, time } from './parts.ts';
 
 export const Transaction = v.object({
   vhost: text,
-  id: about(text, "the producer's `transactional.id`"),
-  number: about(integer, 'tells the transactions of one id apart'),
+  id: about(text, "The producer's `transactional.id`."),
+  number: about(integer, 'A number that distinguishes transactions with the same transactional ID.'),
   state: v.picklist(['open', 'committing', 'aborting']),
   began_at: time,
   age_seconds: integer,
-  deadline: about(integer, 'when it is aborted if it is still open, in milliseconds since 1970'),
-  producer_id: about(text, 'a number of 63 bits'),
+  deadline: about(integer, 'The time at which the transaction is aborted if it is still open, in milliseconds since the Unix epoch.'),
+  producer_id: about(text, 'The producer ID, a 63-bit integer written as a string.'),
   producer_epoch: integer,
-  topics: about(v.array(v.object({ name: text, partitions: v.array(integer) })), 'its first 100 partitions'),
+  topics: about(v.array(v.object({ name: text, partitions: v.array(integer) })), "The transaction's first 100 partitions, grouped by topic."),
   partitions: integer,
-  has_offsets: about(flag, 'a consumer group takes part with its offsets'),
+  has_offsets: about(flag, 'True if the transaction includes consumer group offsets.'),
 });
 export type Transaction = Shape<typeof Transaction>;
 
 export const Transactions = v.object({
-  items: about(v.array(Transaction), 'the oldest one first'),
-  total_count: about(integer, 'with those that are not listed'),
-  complete: about(flag, 'false: a coordinator is missing or does not answer, and may have more'),
+  items: about(v.array(Transaction), 'The transactions, oldest first.'),
+  total_count: about(integer, 'The total number of transactions, including those that are not listed.'),
+  complete: about(flag, 'False if the list may be incomplete because a transaction coordinator is missing or not responding.'),
 });
 export type Transactions = Shape<typeof Transactions>;
