@@ -13,9 +13,9 @@ import { saveBridge } from './bridge-rows.ts';
 import { answersBytes, bytes, jsonLines, marked } from './marked.ts';
 import { metadataRows } from './save-metadata.ts';
 
-const names = { backup: 'names the backup; the command chooses it' };
+const names = { backup: 'The backup ID, which `warren backup` chooses.' };
 const backupName = f.matching(/^[\w-]{1,64}$/, 'must be up to 64 letters, digits and dashes');
-const onlyVhost = f.optional(f.about(f.shortText, 'only this virtual host'));
+const onlyVhost = f.optional(f.about(f.shortText, 'Limits the request to this virtual host.'));
 const cutBody = f.exactObject({ vhost: onlyVhost, topic: f.optional(f.shortText), queue: f.optional(f.shortText) });
 const part = { cut: f.shortText, group: f.digits(15), node: f.digits(9) };
 
@@ -38,7 +38,7 @@ export function backupRoutes(context: Context): Route[] {
       'PUT',
       'backups/:backup',
       {
-        about: 'begins a [backup](../operations/backup.md), or keeps its cuts for `backup.idle.seconds` more',
+        about: "Starts a [backup](../operations/backup.md), or keeps a running backup's snapshots (cuts) for another `backup.idle.seconds`.",
         names,
         answers: { 200: BackupSource },
       },
@@ -64,7 +64,7 @@ export function backupRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'backups/:backup',
-      { about: 'frees what the nodes keep for a backup', names, answers: whenDone },
+      { about: 'Releases the data that the nodes are keeping for a backup.', names, answers: whenDone },
       async (request, { backup }) => {
         await admin.backups.keep(audited(request, backup), false);
         return done;
@@ -73,7 +73,7 @@ export function backupRoutes(context: Context): Route[] {
     route(
       'POST',
       'backups/:backup/cuts',
-      { about: 'keeps a copy of all Raft groups at one instant', names, body: cutBody, answers: { 200: BackupCut } },
+      { about: 'Creates a cut, which is a snapshot of all Raft groups at the same instant.', names, body: cutBody, answers: { 200: BackupCut } },
       async (request, { backup }) => {
         const { vhost, ...within } = await request.body();
         const scope = vhost === undefined ? null : { vhost, ...within };
@@ -84,7 +84,7 @@ export function backupRoutes(context: Context): Route[] {
       'GET',
       'backups/:backup/metadata',
       {
-        about: 'the metadata of a cut with all secrets, as lines of JSON',
+        about: 'Returns the metadata in a backup snapshot as JSON lines, including all secrets.',
         names,
         query: { ...part, vhost: onlyVhost },
         ...answersBytes,
@@ -105,7 +105,7 @@ export function backupRoutes(context: Context): Route[] {
       'GET',
       'backups/:backup/pages',
       {
-        about: 'the next page of a group in a cut, or the last one again; an empty one is the end',
+        about: "Returns the next page of a Raft group's backup snapshot, or repeats the previous page. An empty page marks the end.",
         names,
         query: { ...part, page: f.digits(12) },
         ...answersBytes,
@@ -119,14 +119,14 @@ export function backupRoutes(context: Context): Route[] {
       'GET',
       'backups/:backup/records',
       {
-        about: 'some records of a stream in a cut, as they are stored',
+        about: 'Returns a range of stream records from a backup snapshot, in their storage format.',
         names,
-        query: { ...part, stream: f.about(f.digits(10), 'its uid'), from: f.digits(15), end: f.digits(15) },
+        query: { ...part, stream: f.about(f.digits(10), "The stream's `uid`."), from: f.digits(15), end: f.digits(15) },
         ...answersBytes,
         answerHeaders: {
           ...answersBytes.answerHeaders,
-          'warren-next': 'where the next request begins',
-          'warren-lost': 'no node has the records up to there',
+          'warren-next': 'The offset at which the next request should start.',
+          'warren-lost': 'Indicates that no node has the records before `warren-next`.',
         },
       },
       async (request, { backup }) => {

@@ -67,7 +67,7 @@ export function saveBridge({ admin, bridges }: Context, metadata: MetadataView, 
 export async function restoreBridge({ admin, bridges }: Context, by: Author, row: BridgeRow): Promise<string | null> {
   const { metadata, restoring } = admin;
   const { vhost, component, name, definition: saved, positions = {} } = row;
-  if (saved === null) return 'its user was deleted, or another cluster secret had sealed it';
+  if (saved === null) return 'its user was deleted, or it was encrypted with a different cluster secret';
   if (metadata.access.user(`${saved.user}`) === undefined) return `there is no user '${saved.user}'`;
   const source = localSource(metadata, termsOf(component, saved));
   const streamUid = saved['stream-uid'] === row.sourceUid ? source?.uid : undefined;

@@ -8,7 +8,7 @@ export const marked = ({ description, handle, ...route }: Route): Route => ({
   ...route,
   description: {
     ...description,
-    answerHeaders: { ...description.answerHeaders, [backupHeader]: 'a node has answered' },
+    answerHeaders: { ...description.answerHeaders, [backupHeader]: 'Indicates that the response came from a Warren node and not from a proxy.' },
   },
   async handle(request, names) {
     const answer = await handle(request, names);
@@ -22,7 +22,7 @@ const binary = 'application/octet-stream';
 export const answersBytes = {
   answers: { 200: null },
   otherType: binary,
-  answerHeaders: { [bytesHeader]: 'the length of the body' },
+  answerHeaders: { [bytesHeader]: 'The length of the body, in bytes.' },
 } as const;
 
 export const bytes = (body: Buffer, headers = {}) =>

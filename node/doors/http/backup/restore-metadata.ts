@@ -36,7 +36,7 @@ const describe = (kind: string, name: string, vhost: string | null): string =>
 export async function restoreMetadata(target: MetadataTarget, { run, rows }: MetadataBatch): Promise<string[]> {
   await target.restoring.begin();
   if (run !== undefined && runIn(target.metadata)?.began !== run)
-    throw new BrokerError('precondition-failed', 'another command has ended this restore, or has given it up');
+    throw new BrokerError('precondition-failed', 'another command has ended this restore or abandoned it');
   const restorer = new Restorer(target, run !== undefined);
   let running: Promise<void>[] = [];
   let hasStream = false;
@@ -79,7 +79,7 @@ class Restorer {
         const { user, vhost } = row;
         if (!this.#isSameUser(user, row.userUid))
           return void this.notes.push(
-            `user '${user}' was deleted since the backup, and gets no permissions in vhost '${vhost}'`,
+            `user '${user}' was deleted after the backup was taken, so the user's permissions in vhost '${vhost}' were not restored`,
           );
         if (row.kind === 'permission')
           return this.#set({ ...row, kind: 'setPermission' }, access.permission(user, vhost));
@@ -93,7 +93,7 @@ class Restorer {
       case 'queue':
         return this.#queue(row);
       case 'uids':
-        return this.#isFull ? this.#change({ ...row, kind: 'reserveUids' }, 'the uids') : undefined;
+        return this.#isFull ? this.#change({ ...row, kind: 'reserveUids' }, 'the internal IDs') : undefined;
       case 'topic': {
         const id = this.#isFull ? row.id : undefined;
         return this.#change({ ...row, kind: 'restoreTopic', id }, describe('stream', row.stream, row.vhost));
@@ -112,10 +112,10 @@ class Restorer {
         );
         if (isDoubtful)
           this.notes.push(
-            `${describe(row.component, row.name, row.vhost)} stays paused: resume it if it may act as this cluster's user '${user}'`,
+            `${describe(row.component, row.name, row.vhost)} was restored as paused: resume it if it should run as this cluster's user '${user}'`,
           );
         if (problem !== null)
-          this.notes.push(`${describe(row.component, row.name, row.vhost)} is left out: ${problem}`);
+          this.notes.push(`${describe(row.component, row.name, row.vhost)} was skipped: ${problem}`);
         return;
       }
       case 'limits':
@@ -133,7 +133,7 @@ class Restorer {
         return;
       }
       default:
-        throw badRequest('a row is of a kind that this release does not know');
+        throw badRequest('the backup contains a kind of metadata that this release does not support');
     }
   }
 
@@ -149,7 +149,7 @@ class Restorer {
       const { code } = await this.#target.restoring.change({ kind: 'restoreVhost', name: row.name, uid });
       // The command has checked that no other virtual host has the uid. A deleted one keeps it until it is empty.
       if (code === ResultCode.inUse)
-        throw new BrokerError('unavailable', `another vhost has the account of '${row.name}'`);
+        throw new BrokerError('unavailable', `another vhost is using the account ID of vhost '${row.name}'`);
     }
     await this.#set({ ...row, kind: 'setVhost' }, present);
   }
@@ -165,7 +165,7 @@ class Restorer {
     for (const [limit, value] of entriesOf(limits))
       await this.#set({ kind: 'setUserLimit', user: name, name: limit, value }, present);
     if (keys.some((key) => sealer.stateOf(key) === 'lost'))
-      this.notes.push('access keys work only once the nodes have the old cluster.secret as cluster.secret.previous');
+      this.notes.push('the restored access keys will not work until cluster.secret.previous is set to the old cluster.secret on all nodes');
   }
 
   #queue(row: QueueRow): Promise<void> {
@@ -183,8 +183,8 @@ class Restorer {
     const { code } = await this.#target.restoring.change({ ...row, kind: 'restoreBinding' });
     if (code === ResultCode.ok) return;
     const reason =
-      code === ResultCode.notFound ? 'this cluster lacks one of them' : 'the exchange has another type here';
-    this.notes.push(`the binding from '${row.source}' to '${row.destination.name}' is left out, because ${reason}`);
+      code === ResultCode.notFound ? 'its source or destination does not exist in this cluster' : 'the exchange has a different type in this cluster';
+    this.notes.push(`the binding from '${row.source}' to '${row.destination.name}' was skipped, because ${reason}`);
   }
 
   async #parameter(row: RowOf<'parameter'>): Promise<void> {
@@ -221,9 +221,9 @@ class Restorer {
     if (code === ResultCode.notFound)
       throw new BrokerError(
         'not-found',
-        `${what} cannot be restored: it was deleted meanwhile, or its vhost does not exist`,
+        `${what} cannot be restored: it was deleted during the restore, or its vhost does not exist`,
       );
-    const reason = code === ResultCode.refused ? refusalText(value) : 'it exists with other settings';
+    const reason = code === ResultCode.refused ? refusalText(value) : 'it already exists with different settings';
     throw new BrokerError('precondition-failed', `${what} cannot be restored: ${reason}`);
   }
 }

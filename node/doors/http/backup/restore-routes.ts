@@ -36,10 +36,10 @@ const notedMax = 1_024;
 
 const target = {
   vhost: f.shortText,
-  queue: f.optional(f.about(f.shortText, 'a queue or stream; without it: the delayed messages of exchanges')),
-  series: f.about(f.digits(15), 'tells one queue or stream of one backup from all others'),
+  queue: f.optional(f.about(f.shortText, 'The queue or stream to restore. Omit it to restore the delayed messages stored by exchanges.')),
+  series: f.about(f.digits(15), 'A number that uniquely identifies this queue or stream in this backup.'),
 };
-const onlyVhost = f.optional(f.about(f.shortText, 'only this virtual host'));
+const onlyVhost = f.optional(f.about(f.shortText, 'Limits the request to this virtual host.'));
 const offsetsBody = f.exactObject({
   vhost: f.shortText,
   group: f.text,
@@ -49,8 +49,8 @@ const offsetsBody = f.exactObject({
 const groupBody = f.exactObject({ vhost: f.shortText, group: f.text });
 const ageBody = f.exactObject({
   vhost: f.shortText,
-  stream: f.about(f.shortText, 'any stream of the topic'),
-  milliseconds: f.about(f.wholeNumber(-1), '-1: for ever'),
+  stream: f.about(f.shortText, "Any one of the topic's streams."),
+  milliseconds: f.about(f.wholeNumber(-1), 'The retention time in milliseconds. -1 means no limit.'),
 });
 
 /** Exchanges keep delayed messages apart from all queues, and only the figures of shards count those. */
@@ -59,8 +59,8 @@ async function findDelaying({ admin: { metadata }, statistics }: Context, vhost?
     exchange.type === 'x-delayed-message' && exchange.vhost === (vhost ?? exchange.vhost);
   if (![...metadata.exchanges()].some(delays)) return null;
   const { groups, hasAllShards } = await statistics.figures();
-  if (!hasAllShards) throw new BrokerError('unavailable', 'a shard has no leader at the moment');
-  return [...groups.values()].some(({ delayed = 0 }) => delayed > 0) ? 'an exchange that delays' : null;
+  if (!hasAllShards) throw new BrokerError('unavailable', 'a shard currently has no leader');
+  return [...groups.values()].some(({ delayed = 0 }) => delayed > 0) ? 'a delayed-message exchange' : null;
 }
 
 export function backupRestoreRoutes(context: Context, sealer: KeySealer, messageBytesMax: number): Route[] {
@@ -86,7 +86,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'GET',
       'restore',
       {
-        about: 'whether the cluster is empty, as a full [restore](../operations/backup.md#restore) needs it',
+        about: 'Returns whether the cluster is empty, which a full [restore](../operations/backup.md#restore) requires.',
         query: { vhost: onlyVhost },
         answers: { 200: RestoreSite },
       },
@@ -101,7 +101,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'GET',
       'restore/metadata',
       {
-        about: 'the metadata that this cluster has, without users and bridges, as lines of JSON',
+        about: "Returns this cluster's metadata as JSON lines, without users, pushes, shovels and upstreams.",
         query: { vhost: onlyVhost },
         ...answersBytes,
       },
@@ -115,7 +115,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'POST',
       'restore/metadata',
       {
-        about: 'adds metadata of a backup',
+        about: 'Adds metadata from a backup to the cluster.',
         content: { 'application/octet-stream': null },
         answers: { 200: RestoreNotes },
       },
@@ -124,7 +124,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
         memory.free(body.length);
         const batch: MetadataBatch = Object(parseJson(body.toString()));
         if (!Array.isArray(batch.rows) || !batch.rows.every(isObject))
-          throw badRequest('the body is no metadata of a backup');
+          throw badRequest('the request body is not backup metadata');
         audit(request, { series: 0 });
         const target: MetadataTarget = {
           ...{ metadata, restoring, sealer },
@@ -138,7 +138,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'POST',
       'restore/steps',
       {
-        about: 'tells how far the restore of a queue or stream has come, after a step of that of a stream',
+        about: 'Returns the restore progress of a queue or stream. For a stream, it first performs the restore step given in the body.',
         query: target,
         body: f.anyObject,
         answers: { 200: RestoreState },
@@ -161,8 +161,8 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'POST',
       'restore/data',
       {
-        about: 'adds messages or records of a backup, as far as their queue or stream lacks them',
-        query: { ...target, after: f.about(f.digits(15), 'the position before the first of them') },
+        about: 'Adds messages or records from a backup, skipping any that the queue or stream already has.',
+        query: { ...target, after: f.about(f.digits(15), 'The position just before the first message or record in the body.') },
         content: { 'application/octet-stream': null },
         answers: { 200: RestorePosition },
       },
@@ -171,7 +171,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           if (!(error instanceof BrokerError) || error.code !== 'content-too-large') throw error;
           throw new BrokerError(
             error.code,
-            'a message of the backup is too large for this cluster: raise amqp.message.bytes.max',
+            'a message in the backup is too large for this cluster: raise amqp.message.bytes.max',
           );
         });
         try {
@@ -185,7 +185,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
     route(
       'POST',
       'restore/offsets',
-      { about: 'sets offsets of a consumer group, also one that has members', body: offsetsBody, answers: whenDone },
+      { about: "Sets a consumer group's offsets, even if the group has members.", body: offsetsBody, answers: whenDone },
       async (request) => {
         const { vhost, group, protocol_type, offsets } = await request.body();
         const rows = offsets.map(({ stream, offset, note }) => [stream, offset, note] as const);
@@ -198,7 +198,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'POST',
       'restore/subscriptions',
       {
-        about: 'the topics that the members of a consumer group read; changes nothing',
+        about: "Lists the topics that a consumer group's members subscribe to. Nothing is changed.",
         body: groupBody,
         answers: { 200: RestoreSubscriptions },
       },
@@ -207,7 +207,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
         await asBrokerErrors(admin.backups.catchUp());
         const topics = await admin.groups.subscriptions(vhost, group);
         if (topics === null)
-          throw new BrokerError('unavailable', `no node coordinates consumer group '${group}' at the moment`);
+          throw new BrokerError('unavailable', `consumer group '${group}' currently has no coordinator`);
         return ok({ topics });
       },
     ),
@@ -216,7 +216,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/max-age',
       {
         about:
-          'sets the limit by age of a topic unless a stream of it has a longer one; needs no permission in its virtual host',
+          "Sets a topic's retention time, unless one of its streams already has a longer one. Requires no permissions in the topic's virtual host.",
         body: ageBody,
         answers: whenDone,
       },

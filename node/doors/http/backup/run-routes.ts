@@ -35,14 +35,14 @@ export function runRoutes({ admin }: Context): Route[] {
     route(
       'GET',
       'restore/run',
-      { about: 'the full restore that has not ended', answers: { 200: RestoreRun } },
+      { about: 'Returns the full restore that is in progress, if any.', answers: { 200: RestoreRun } },
       async () => ok({ running: await read() }),
     ),
     route(
       'PUT',
       'restore/run',
       {
-        about: 'begins a full restore unless one runs, or notes how far the running one has come',
+        about: 'Starts a full restore, or records the progress of the one that is already running.',
         body: runBody,
         answers: { 200: RestoreRun },
       },
@@ -57,7 +57,7 @@ export function runRoutes({ admin }: Context): Route[] {
         return ok({ running: await read() });
       },
     ),
-    route('DELETE', 'restore/run', { about: 'ends a full restore', answers: whenDone }, async (request) => {
+    route('DELETE', 'restore/run', { about: 'Marks the full restore as finished.', answers: whenDone }, async (request) => {
       await admin.change(request, { kind: 'clearParameter', ...place }).catch(ignoreRival);
       return done;
     }),

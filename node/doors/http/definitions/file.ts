@@ -113,7 +113,7 @@ export class DefinitionsFile {
     const files = await this.#read().catch(refuse);
     const plan = await this.#planOf(files).catch(refuse);
     const refusal = plan.refusal(false);
-    if (refusal !== null) return this.#refuse(plan.isValid ? `${refusal}. Take these items out of it` : refusal);
+    if (refusal !== null) return this.#refuse(plan.isValid ? `${refusal}. Remove these items from the file` : refusal);
     // Without an administrator who can log in, nobody could ever manage the cluster.
     const { bringsAdministrator } = plan;
     if (!bringsAdministrator) proposeFirstUser();
@@ -138,7 +138,7 @@ export class DefinitionsFile {
     const { path, log } = this.#options;
     const keep = (problem: string) => {
       this.isRefused = true;
-      log.warn({ path, problem }, 'the file of definitions.file was not taken: the cluster keeps what it has');
+      log.warn({ path, problem }, 'definitions.file was not imported: the cluster keeps its current definitions');
     };
     this.isRefused = false;
     this.#isPending = !this.#hasTenants;
@@ -167,9 +167,9 @@ export class DefinitionsFile {
     log.info({ path, imported: plan.counts }, 'definitions were imported');
     const leftOut = [...plan.unsupported, ...plan.leftOut];
     if (leftOut.length > 0)
-      log.warn({ path, leftOut }, 'the cluster took the file of definitions.file without some items');
+      log.warn({ path, leftOut }, 'definitions.file was imported, but some items were skipped');
     const { warnings } = plan;
-    if (warnings.length > 0) log.warn({ path, warnings }, 'check these items of definitions.file');
+    if (warnings.length > 0) log.warn({ path, warnings }, 'definitions.file was imported with warnings');
   }
 
   async #watch(): Promise<void> {
@@ -219,7 +219,7 @@ export class DefinitionsFile {
     const hash = createHash('sha256');
     const all: Files['all'][number][] = [];
     const paths = this.#files();
-    if (paths.length === 0) throw new Error('the folder has no files');
+    if (paths.length === 0) throw new Error('the directory contains no files');
     for (const path of paths) {
       const name = path === this.#options.path ? null : basename(path);
       const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => {

@@ -64,10 +64,10 @@ export class BridgePlan {
     const bridge = { vhost, component, name };
     const present = admin.metadata.parameters.parameter(vhost, component, name);
     if (item.inactive === true || (present !== undefined && isDeepStrictEqual(present.value, value)))
-      return `${component} '${name}' is inactive: its user was deleted, an earlier release has stored it, or another cluster secret has sealed it`;
+      return `${component} '${name}' is inactive: its user was deleted, it was stored by an earlier release, or it was encrypted with a different cluster secret`;
     const isPush = component === pushComponent;
     if (isPush && (!isObject(value) || (value.queue ?? value.url) === undefined))
-      throw new Unsupported(`${what}.value is no push, which has a queue and a url`);
+      throw new Unsupported(`${what}.value is not a valid push: it must have a queue and a url`);
     const needsUser =
       !isPush && isObject(value) && !bridges.namesUser(component, value) && hasTag(this.#author, 'administrator');
     const wanted = this.#check(bridge, needsUser ? { ...value, user: this.#author.user } : value, `${what}.value`);
@@ -91,7 +91,7 @@ export class BridgePlan {
     try {
       const attributes = fieldOf(parseJson(notes), 'attributes');
       if (!isObject(attributes) || typeof (attributes.FilterPolicy ?? '') !== 'string')
-        throw badRequest('attributes: it must be an object in JSON, and its FilterPolicy a string');
+        throw badRequest('attributes: must be a JSON object, and its FilterPolicy must be a string');
       filterOf(attributesIn(attributes));
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
@@ -112,8 +112,8 @@ export class BridgePlan {
     const { bridges } = this.#context;
     const warn = (text: string) => void this.#warnings.push(`${bridge.component} '${bridge.name}' ${text}`);
     const user = bridge.needsUser ? await this.#chooseUser(bridge) : bridge.wanted.user;
-    if (user === undefined) return warn('is left out: the cluster has no user for it');
-    if (user !== bridge.wanted.user) warn(`names no user, and acts as '${user}'`);
+    if (user === undefined) return warn('was skipped: the cluster has no user that it could run as');
+    if (user !== bridge.wanted.user) warn(`does not specify a user, so it runs as '${user}'`);
     const wanted = { ...bridge.wanted, user };
     await bridges.store(by, bridge, wanted);
     this.#warnOfField(bridge, bridges.localMisfit(bridge, wanted));

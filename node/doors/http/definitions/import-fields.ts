@@ -29,8 +29,8 @@ export class FieldNames {
       if (this.#known.includes(name)) continue;
       let meant = this.#meant.get(name);
       if (meant === undefined) this.#meant.set(name, (meant = nearest(name.toLowerCase(), this.#known)));
-      if (meant !== null && !Object.hasOwn(item, meant)) return `'${name}' is unknown: is ${meant} meant?`;
-      if (this.#isStrict) return `'${name}' is unknown: ${this.#known.join(', ')} are possible`;
+      if (meant !== null && !Object.hasOwn(item, meant)) return `'${name}' is unknown: did you mean ${meant}?`;
+      if (this.#isStrict) return `'${name}' is unknown: the valid fields are ${this.#known.join(', ')}`;
     }
     return null;
   }

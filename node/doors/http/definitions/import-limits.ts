@@ -48,7 +48,7 @@ export async function orderLimits(
     const isRaised = limit !== undefined && !isExceeded(vhost, limit);
     return isRaised || !isExceeded(vhost, present(vhost))
       ? []
-      : `vhost '${vhost}' would have ${total} queues, and its limit max-queues is ${present(vhost)}`;
+      : `vhost '${vhost}' would have ${total} queues, but its max-queues limit is ${present(vhost)}`;
   });
   return {
     beforeQueues: changes.filter((change) => !isLate(change)),
@@ -86,7 +86,7 @@ export async function limitProblems(
   const problems: string[] = [];
   for (const { scope, names } of added.values()) {
     const total = names.size + (await collect(scope.present(), () => true, turns)).length;
-    if (total > scope.max) problems.push(`${scope.describe(total)}, and the limit is ${scope.max}`);
+    if (total > scope.max) problems.push(`${scope.describe(total)}, but the limit is ${scope.max}`);
   }
   return problems;
 }

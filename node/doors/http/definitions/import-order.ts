@@ -167,7 +167,7 @@ export function contradictions(metadata: MetadataView, plan: Planned, turns: Tur
   const problemOf = ({ item: { vhost, what, wanted } }: PartitionBinding) => {
     const { name } = wanted.destination;
     if (!plain.has(keyOf(vhost, name)) || metadata.queue(vhost, name) === undefined) return [];
-    return `${what}: stream '${name}' would be a partition of topic '${wanted.source}', and the file gives it settings of its own. Remove those, or this binding`;
+    return `${what}: stream '${name}' would become a partition of topic '${wanted.source}', but the file gives the stream its own settings. Remove those settings or this binding`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
@@ -182,7 +182,7 @@ export function orderProblems(metadata: MetadataView, plan: Planned, turns: Turn
     if (!vhosts.has(vhost) || own === undefined) return [];
     const hadTerms = hasTerms(own) || hasTerms(metadata.topics.inPartitions(vhost, wanted.source));
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
-    return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
+    return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, so a temporary retention limit could delete records. Import the policies and the rest as two separate files, starting with the file that keeps records longer`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
@@ -203,7 +203,7 @@ export function partialPolicyProblems(
       return `${skipped.get(vhost)} would be skipped while other policies change the retention of streams in vhost '${vhost}', which can delete records. Correct or remove that policy`;
     const policies = plan.changes.flatMap((change) => (policyVhostOf(change) === vhost ? change.command : []));
     return Buffer.byteLength(JSON.stringify(policies)) > policiesBytesMax
-      ? `the policies of vhost '${vhost}' have over 256 KiB and cannot change at once, so a limit in between could delete records of its streams. Import them in parts, first those that keep records longer`
+      ? `the policies of vhost '${vhost}' exceed 256 KiB and cannot be changed atomically, so a temporary retention limit could delete stream records. Import the policies in parts, starting with those that keep records longer`
       : [];
   });
 }

@@ -96,10 +96,10 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       const setting = stricterSetting(after, before, meant);
       if (setting === undefined) continue;
       const advice = isForeign
-        ? `In the file it is no partition of topic '${name}': unbind it first`
-        : `That is by a policy, or a setting or default of topic '${name}', that the file lacks: add it to the file, or change it first`;
+        ? `In the file, the stream is not a partition of topic '${name}': unbind it first`
+        : `This limit comes from a policy, or from a setting or default of topic '${name}', that is not in the file: add it to the file, or change it first`;
       problems.push(
-        `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}, which can delete records that both the stream and the file keep. ${advice}`,
+        `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}, which could delete records that both its current settings and the file would keep. ${advice}`,
       );
       break;
     }
@@ -115,7 +115,7 @@ export function displacedProblems({ settings, partitions }: Planned): string[] {
       limited.add(keyOf(vhost, wanted.name));
   return partitions.displaced.flatMap(({ item: { vhost, what, wanted }, number }) =>
     limited.has(keyOf(vhost, wanted.source))
-      ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}' and get its settings, as that number or this stream is bound otherwise. Remove that binding first, or this one from the file`
+      ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}' and inherit its settings, because another binding already uses that partition number or this stream. Remove the other binding first, or remove this binding from the file`
       : [],
   );
 }
@@ -127,7 +127,7 @@ export function markProblems(metadata: MetadataView, plan: PlannedStreams, turns
     const isOfKafka = plan.partitions.joiningByTopic.get(keyOf(vhost, name))?.[0]?.isOfKafka;
     if (isOfKafka !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
     if (metadata.topics.inPartitions(vhost, name) !== undefined) return [];
-    return `${what}: the existing exchange '${name}' differs in ${ofKafkaArgument}, and would give the topic another retention than the file: delete it first`;
+    return `${what}: the existing exchange '${name}' has a different ${ofKafkaArgument} argument, so the topic's retention would differ from the file: delete the exchange first`;
   };
   return flatMapInTurns(plan.exchanges, problemOf, turns);
 }

@@ -238,7 +238,7 @@ export class ImportPlan {
     if (refused.length === 0) return null;
     const shown = refused.slice(0, problemsShownMax).join('; ');
     const more = refused.length - problemsShownMax;
-    const rest = this.#isCut ? ' or above, as not all was looked at' : '';
+    const rest = this.#isCut ? ' (the check stopped early, so there may be others)' : '';
     return `nothing was changed: ${shown}${more > 0 ? `; and ${more} more${rest}` : ''}`;
   }
 
@@ -256,7 +256,7 @@ export class ImportPlan {
     const names = [...document.keys()];
     // A file without any known section may be the answer to a refused request, for example, saved as a backup.
     if (names.length > 0 && !names.some((name) => known.includes(name) || aboutTheExport.has(name))) {
-      this.#wrong.push(`${prefix}there are no definitions, which have the sections ${known.join(', ')}`);
+      this.#wrong.push(`${prefix}no definitions were found: expected at least one of the sections ${known.join(', ')}`);
       return;
     }
     for (const [kind, section] of document) {
@@ -266,8 +266,8 @@ export class ImportPlan {
       else if (this.#vhost !== null && aboutTheVhost.has(kind)) continue;
       else {
         const meant = section.isList ? nearest(kind.toLowerCase(), known) : null;
-        if (meant === null) this.leftOut.push(`${prefix}section '${kind}': it is unknown`);
-        else this.#wrong.push(`${prefix}section '${kind}' is unknown: is ${meant} meant?`);
+        if (meant === null) this.leftOut.push(`${prefix}section '${kind}' is unknown`);
+        else this.#wrong.push(`${prefix}section '${kind}' is unknown: did you mean ${meant}?`);
       }
     }
   }
@@ -345,7 +345,7 @@ export class ImportPlan {
     if (isBridgeComponent(item.component)) return this.#readBridge(item, what);
     if (item.component !== settingsComponent) return this.#tenants.read('parameters', item, what);
     const refused = this.#topics.readParameter(this.#tenants.vhostOf(item, what), item, what);
-    if (refused.length > 0) this.leftOut.push(`${what}: no topic takes these values of ${refused.join(', ')}`);
+    if (refused.length > 0) this.leftOut.push(`${what}: these topic settings have unsupported values: ${refused.join(', ')}`);
     this.#tenants.counts.parameters = (this.#tenants.counts.parameters ?? 0) + 1;
     return undefined;
   }
@@ -407,7 +407,7 @@ export class ImportPlan {
     const before = this.#exchanges.get(key);
     if (before == null) this.#exchanges.set(key, null);
     if (name.startsWith('amq.')) {
-      this.leftOut.push(`${what}: '${name}' is an exchange of RabbitMQ's own`);
+      this.leftOut.push(`${what}: '${name}' is a built-in RabbitMQ exchange`);
       return;
     }
     const wanted = restored(
@@ -457,7 +457,7 @@ export class ImportPlan {
     this.#arguments.set(key, given.arguments);
     if (this.#topics.makes(vhost, 'queue', given.name)) {
       if (given.arguments['x-queue-type'] !== 'stream')
-        throw badRequest(`'${given.name}' is a partition of a topic, and no queue`);
+        throw badRequest(`'${given.name}' is a topic partition, so it must be declared as a stream`);
       return void this.#queues.set(key, given);
     }
     const mayBeHidden = this.#exchange(vhost, given.name)?.arguments['x-super-stream'] === true;
@@ -501,10 +501,10 @@ export class ImportPlan {
     const [from, to] = [exchange(source), kind === 'queue' ? queue(destination.name) : exchange(destination.name)];
     const binding = { vhost, what, wanted };
     const isPartition = this.#readPartition(binding, item, from?.arguments);
-    if (from === null || to === null) throw new Unsupported(`what it binds is not taken`);
+    if (from === null || to === null) throw new Unsupported('its source or destination cannot be imported');
     if (from === undefined) throw new Unsupported(`no exchange '${source}' in vhost '${vhost}'`);
     if (to === undefined && kind === 'queue' && destination.name.startsWith(generatedPrefix)) {
-      this.leftOut.push(`${what}: the queue '${destination.name}' went with its connection`);
+      this.leftOut.push(`${what}: the queue '${destination.name}' was temporary and is not in the definitions`);
       return;
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
@@ -528,7 +528,7 @@ export class ImportPlan {
     this.#selectorWeights.set(vhost, total);
     if (total > limits.totalBytesMax)
       throw badRequest(
-        `the selectors of vhost '${vhost}' have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`,
+        `the selectors in vhost '${vhost}' total more than ${limits.totalBytesMax} bytes (selector.total.bytes.max)`,
       );
   }
 

@@ -172,9 +172,9 @@ export class TenantPlan {
     const applyTo = targetAsInRabbitMq(policy);
     if (applyTo === null)
       throw new Unsupported(
-        `${difference}, but Warren would apply it. Use separate policies for exchanges, streams and each type of queues`,
+        `${difference}, but Warren would apply it. Use separate policies for exchanges, streams and each queue type`,
       );
-    this.warnings.push(`${difference}. Its apply-to is now ${applyTo}, so that the same holds in Warren`);
+    this.warnings.push(`${difference}. Its apply-to was changed to ${applyTo}, so that Warren behaves the same way`);
     return { ...policy, applyTo };
   }
 
@@ -186,7 +186,7 @@ export class TenantPlan {
     const problems =
       unknown.length > 0
         ? [
-            `${what}.definition: Warren has no ${unknown.join(', ')}${isOperator && federating.length > 0 ? ' in operator policies' : ''}`,
+            `${what}.definition: Warren does not support ${unknown.join(', ')}${isOperator && federating.length > 0 ? ' in operator policies' : ''}`,
           ]
         : [];
     try {

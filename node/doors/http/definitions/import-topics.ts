@@ -87,7 +87,7 @@ export class TopicPlan {
       leaveOut(`${what}: ${problem}`),
     );
     if (Object.values(item.settings ?? {}).includes(null))
-      throw badRequest(`${what}.settings cannot have null: an import removes no setting, and -1 means no limit`);
+      throw badRequest(`${what}.settings cannot contain null, because an import never removes settings: use -1 for no limit`);
     try {
       if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
       else this.#readAssembled(vhost, item.streams, what, name, settings);
@@ -122,7 +122,7 @@ export class TopicPlan {
       uid !== undefined &&
       this.#metadata.topics.partitionOf(uid) === undefined
     )
-      throw new Unsupported(`it makes '${stream}' a partition of topic '${topic}', which is not taken`);
+      throw new Unsupported(`this binding makes '${stream}' a partition of topic '${topic}', which cannot be imported`);
   }
 
   /** Returns the names of the settings that no topic takes. */
@@ -198,7 +198,7 @@ export class TopicPlan {
     const found = topics.find(vhost, name);
     // Without records a name has one set of settings, and the topic in partitions owns it.
     if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || file.hidesStream(vhost, name)))
-      return `a topic hides stream '${name}', which can have no settings until the upgrade is finished`;
+      return `stream '${name}' has the same name as a topic, so it cannot have its own settings until the upgrade is finished`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
       partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),
@@ -240,9 +240,9 @@ export class TopicPlan {
       (isThere ? differentTopic(existing, wanted) : exchangeInTheWay(metadata, vhost, wanted)) ??
       (taken === undefined ? null : queueInTheWay(vhost, name, taken));
     if (obstacle !== null) throw new Unsupported(obstacle.detail);
-    if (existing?.isPartitioned === false && wanted.isOfKafka) throw new Unsupported(`a stream has the name '${name}'`);
+    if (existing?.isPartitioned === false && wanted.isOfKafka) throw new Unsupported(`a stream named '${name}' already exists`);
     if (!isThere && metadata.topics.count + ++this.#newTopics > topicBounds.topics)
-      throw badRequest(`a cluster can have ${topicBounds.topics} topics: delete some, or import fewer`);
+      throw badRequest(`a cluster is limited to ${topicBounds.topics} topics: delete some, or import fewer`);
     this.#inOnePiece.add(keyOf(vhost, name));
     for (const stream of streams) this.streams.set(keyOf(vhost, stream), { vhost, what, wanted: { name: stream } });
     // The section `bindings` says which existing partitions are bound.
@@ -264,7 +264,7 @@ export class TopicPlan {
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;
       const unknown = Object.keys(stream).find((field) => field !== 'name' && field !== 'arguments');
-      if (unknown !== undefined) throw badRequest(`${place}: '${unknown}' is unknown: name and arguments are possible`);
+      if (unknown !== undefined) throw badRequest(`${place}: '${unknown}' is unknown: the valid fields are name and arguments`);
       const declared = {
         name,
         partitions: 1,

@@ -52,7 +52,7 @@ export async function importDefinitions(
   const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost, request.principal);
   const refusal = plan.refusal(skips);
   if (refusal !== null) {
-    const hint = !skips && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';
+    const hint = !skips && plan.isValid ? '; use ?skip=unsupported to skip these items and import the rest' : '';
     throw badRequest(`${refusal}${hint}`);
   }
   await carryOut(context, request, plan);
@@ -193,5 +193,5 @@ async function runTogether(steps: readonly Step[]): Promise<Problem[]> {
 const interrupted = ({ what, error }: Problem, done: number, total: number): BrokerError =>
   new BrokerError(
     error.code,
-    `the import was interrupted after ${done} of ${total} changes. ${what}: ${error.detail}. Import the same again to complete it${error.code === 'unavailable' ? '' : ', once that is corrected'}`,
+    `the import was interrupted after ${done} of ${total} changes. ${what}: ${error.detail}. ${error.code === 'unavailable' ? 'Import' : 'Correct this problem, then import'} the same definitions again to complete the import`,
   );

@@ -14,13 +14,13 @@ const exportQuery = {
   ...secretsQuery,
   whole: f.about(
     f.queryFlag,
-    "also exchanges that are not durable, and MQTT's queues with the expiry that they have now",
+    'If true, also exports non-durable exchanges, and exports MQTT session queues with their current expiry.',
   ),
 };
 
 const importing = (about: string) => ({
   about,
-  query: { skip: f.optional(f.about(f.oneOf('unsupported'), '`unsupported` leaves out what cannot be taken')) },
+  query: { skip: f.optional(f.about(f.oneOf('unsupported'), 'With `unsupported`, items that Warren does not support are skipped and the rest are imported.')) },
   content: { 'application/json': Definitions },
   answers: { 200: Imported },
 });
@@ -53,13 +53,13 @@ export function definitionRoutes(context: Context): Route[] {
     route(
       'POST',
       'import-checks',
-      checking('reports what an import of these definitions would do, and changes nothing'),
+      checking('Reports what importing these definitions would do, without changing anything.'),
       (request) => check(request, null),
     ),
     route(
       'POST',
       'import-checks/:vhost',
-      checking('the same for an import into one virtual host'),
+      checking('Reports what importing these definitions into one virtual host would do, without changing anything.'),
       async (request, { vhost }) => check(request, context.admin.vhost(vhost)),
     ),
     route(
@@ -67,7 +67,7 @@ export function definitionRoutes(context: Context): Route[] {
       'definitions',
       {
         about:
-          'for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on; no messages or access keys',
+          "Exports the cluster's definitions: virtual hosts, users with their password hashes, policies, queues and so on. Messages and access keys are not included.",
         query: exportQuery,
         answers: { 200: Definitions },
       },
@@ -77,19 +77,19 @@ export function definitionRoutes(context: Context): Route[] {
       'GET',
       'definitions/:vhost',
       {
-        about: 'policies, queues, exchanges and bindings of one virtual host',
+        about: 'Exports the policies, queues, exchanges and bindings of one virtual host.',
         query: exportQuery,
         answers: { 200: Definitions },
       },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
     ),
-    route('POST', 'definitions', importing('imports definitions, as JSON or as the file of a form'), async (request) =>
+    route('POST', 'definitions', importing('Imports definitions, sent as a JSON body or as a file upload.'), async (request) =>
       ok(await importDefinitions(context, request, await request.document(), null)),
     ),
     route(
       'POST',
       'definitions/:vhost',
-      importing('imports definitions into one virtual host'),
+      importing('Imports definitions into one virtual host.'),
       async (request, { vhost }) =>
         ok(await importDefinitions(context, request, await request.document(), context.admin.vhost(vhost))),
     ),

@@ -63,7 +63,7 @@ export function readAccounts(accounts: unknown, what: string, exists: (vhost: st
   for (const [account, vhost] of Object.entries(accounts))
     if (vhost !== null && vhost !== firstVhost && (typeof vhost !== 'string' || !exists(vhost)))
       throw badRequest(
-        `${what}.accounts.${account}: a redrive policy names the vhost ${JSON.stringify(vhost)}; add it, or name another one there`,
+        `${what}.accounts.${account}: a redrive policy refers to the vhost ${JSON.stringify(vhost)}, which does not exist; create it, or specify another vhost in this field`,
       );
   return { accounts } as WithAccounts;
 }
@@ -96,7 +96,7 @@ export class NotesImport {
     const own = { ...command, value: { uid: queue.uid, notes: JSON.parse(notes) } };
     // The uid can have more digits.
     if (tenantCommandProblem(own) === null) return own;
-    this.#warn(queue, 'its later attributes and tags, which are too large');
+    this.#warn(queue, 'its updated attributes and tags, which are too large');
     return null;
   }
 
@@ -118,13 +118,13 @@ export class NotesImport {
     const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
     this.#warn(
       queue,
-      `${fits ? '' : 'all attributes and tags, because of '}its RedrivePolicy, whose ARN has a deleted account or an unusual form`,
+      `${fits ? '' : 'any attributes or tags, because of '}its RedrivePolicy, whose ARN has a deleted account or an unrecognized format`,
     );
     return fits ? rest : '{}';
   }
 
   #warn({ vhost, name }: QueueName, what: string): void {
-    this.#warnings.push(`queue '${name}' in vhost '${vhost}' is without ${what}: set that again`);
+    this.#warnings.push(`queue '${name}' in vhost '${vhost}' was imported without ${what}: set the missing values again`);
   }
 }
 
