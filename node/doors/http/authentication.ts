@@ -106,7 +106,7 @@ export class Authentication {
   atProvider(): { readonly login: ProviderLogin; readonly cookie: string } {
     const login = this.providerLogin;
     if (login === null)
-      throw new BrokerError('not-found', 'users sign in here with a name and a password (oauth.client.id)');
+      throw new BrokerError('not-found', 'sign-in with OAuth 2 is not configured (oauth.client.id): sign in with a username and password');
     return { login, cookie: `${this.sessions.cookie}-provider` };
   }
 
@@ -153,11 +153,11 @@ export class Authentication {
     if (this.#localUsers.includes(user) && !isPrivateName(headers))
       throw new BrokerError(
         'access-refused',
-        `user '${user}' may not sign in at a public host name (websocket.local.users): use localhost, an IP address or a container's name, or another user`,
+        `user '${user}' may not sign in through a public host name (websocket.local.users): use localhost, an IP address or a container name, or sign in as another user`,
       );
     // Browsers always name the host.
     if (!this.#loopbackUsers.includes(user) || headers.host === undefined || isLocalName(headers)) return;
-    const text = `user '${user}' may sign in only from the node's own machine, at localhost, an IP address or the machine's name`;
+    const text = `user '${user}' may sign in only from the node's own machine, using localhost, an IP address or the machine's host name`;
     throw new BrokerError('access-refused', text);
   }
 
@@ -170,7 +170,7 @@ export class Authentication {
     const text = Buffer.from(encoded, 'base64').toString('utf8');
     const colon = text.indexOf(':');
     if (colon < 0)
-      return Promise.reject(new BrokerError('login-refused', 'user and password are needed (basic authentication)'));
+      return Promise.reject(new BrokerError('login-refused', 'a username and password are required (basic authentication)'));
     return this.#login(text.slice(0, colon), text.slice(colon + 1), request, isStaleEnough);
   }
 
@@ -208,7 +208,7 @@ function cookiesOf({ headers }: IncomingMessage): ReadonlyMap<string, string> {
   return new Map(cookies.map((cookie) => cookie.split('=', 2) as [string, string]));
 }
 
-const notForPages = () => new BrokerError('access-refused', 'web pages of other sites may change nothing here');
+const notForPages = () => new BrokerError('access-refused', 'cross-site requests are not allowed to make changes');
 
 const isSecure = ({ headers, socket }: IncomingMessage): boolean =>
   'encrypted' in socket || headers['x-forwarded-proto'] === 'https';

@@ -113,7 +113,7 @@ export class Management {
       const answer = await this.#handle('GET', pathOf(path.slice('/api'.length)), request);
       const json = await textOf(answer, turns, bytesMax);
       if (json !== null) return { status: answer.status, json };
-      throw new BrokerError('content-too-large', `${path} is too long for a live view: ask for a page of it`);
+      throw new BrokerError('content-too-large', `the response for ${path} is too large for a live view: request one page at a time`);
     } catch (error) {
       const { status, body } = answerOf(error);
       return { status, json: JSON.stringify(body) };
@@ -152,7 +152,7 @@ export class Management {
   /** Refuses a change whose path lacks its last name: `POST /api/definitions/` would import into all virtual hosts instead of one. */
   #checkLastName(method: string | undefined, names: readonly string[], path: string): void {
     const longer = this.#routes.find([...names, '']).some(({ route }) => route.method === method);
-    if (method !== 'GET' && longer) throw badRequest(`the last name in path '${path}' is empty`);
+    if (method !== 'GET' && longer) throw badRequest(`the last segment of path '${path}' is empty`);
   }
 
   #renew({ session }: Visitor, request: IncomingMessage, response: ServerResponse): void {
@@ -168,7 +168,7 @@ export class Management {
     if (found === undefined) {
       const methods = fitting.map(({ route }) => route.method).join(', ');
       if (methods === '') throw new BrokerError('not-found', `the management API has no /api/${path.join('/')} here`);
-      return { status: 405, body: { error: 'method_not_allowed', reason: `only ${methods}` } };
+      return { status: 405, body: { error: 'method_not_allowed', reason: `this path supports only ${methods}` } };
     }
     const empty = emptyName(found.names);
     if (empty !== null)

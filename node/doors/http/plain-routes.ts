@@ -58,9 +58,9 @@ const plain = (
 const probing = (about: string) => ({ about, answers: { 200: Health, 503: Health } });
 const measuring = (about: string) => ({ about, answers: { 200: null, 400: null }, otherType: 'text/plain' });
 const changeQuery = {
-  cluster: f.optional(f.about(f.text, 'refuses if the node belongs to a cluster with another id')),
+  cluster: f.optional(f.about(f.text, 'The expected cluster ID. The request is rejected if the node belongs to a different cluster.')),
 };
-const leaveQuery = { ...changeQuery, force: f.about(f.queryFlag, 'also if every message then has a single copy') };
+const leaveQuery = { ...changeQuery, force: f.about(f.queryFlag, 'If true, removes the node even if that leaves only one copy of each message.') };
 const readQuery = queryReader(leaveQuery);
 
 export const plainRoutes: readonly PlainRoute[] = [
@@ -68,7 +68,7 @@ export const plainRoutes: readonly PlainRoute[] = [
     'GET',
     '/health',
     probing(
-      '200 if the node and its shards serve clients, else 503; the reasons, and `findings`: since when, why, and what to do',
+      'Returns 200 if the node and its shards are serving clients, and 503 otherwise. The response lists the reasons and the `findings`, each with its start time, cause and suggested action.',
     ),
     ({ request, response, sources }) => {
       const own = healthOf(sources.phase(), sources.status(), sources.formingWith(), addressOf(request));
@@ -80,13 +80,13 @@ export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/health/live',
-    probing('200 as long as the process works, also without a majority: for liveness probes'),
+    probing('Returns 200 as long as the process is running, even without a quorum. Use it for liveness probes.'),
     ({ response }) => replyHealth(response, { status: 'ok', reasons: [] }),
   ),
   plain(
     'GET',
     '/health/ready',
-    probing('200 if clients can come to this node, else 503: for readiness probes and load balancers'),
+    probing('Returns 200 if this node is ready to accept clients, and 503 otherwise. Use it for readiness probes and load balancers.'),
     ({ response, sources }) =>
       replyHealth(
         response,
@@ -100,7 +100,7 @@ export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/cluster',
-    { about: 'nodes, groups, leaders, disk space, replicas on the move', answers: { 200: ClusterView, 503: Health } },
+    { about: "Returns the cluster's nodes, Raft groups, leaders and disk space, and the replicas that are being moved.", answers: { 200: ClusterView, 503: Health } },
     async (asked) => {
       const { request, response, sources } = asked;
       const status = await sources.view();
@@ -112,20 +112,20 @@ export const plainRoutes: readonly PlainRoute[] = [
     'GET',
     '/metrics',
     measuring(
-      'metrics in the text format of Prometheus, including the series of RabbitMQ; series that name a virtual host need the tag `monitoring`',
+      'Returns metrics in the Prometheus text format, including RabbitMQ-compatible series. Series that identify a virtual host require the tag `monitoring`.',
     ),
     measure,
   ),
-  plain('GET', '/metrics/per-object', measuring('the metrics, with series for each queue and exchange'), measure),
+  plain('GET', '/metrics/per-object', measuring('Returns the metrics with separate series for each queue and exchange.'), measure),
   plain(
     'GET',
     '/metrics/detailed',
     {
-      ...measuring('chosen series of queues and exchanges; each parameter may be given several times'),
+      ...measuring('Returns selected queue and exchange metrics. Each parameter can be given more than once.'),
       query: {
         family: f.optional(arrayOf(f.text)),
         vhost: f.optional(arrayOf(f.text)),
-        queue: f.optional(f.about(arrayOf(f.text), 'a name or a regular expression')),
+        queue: f.optional(f.about(arrayOf(f.text), 'A queue name or a regular expression.')),
       },
     },
     measure,
@@ -134,8 +134,8 @@ export const plainRoutes: readonly PlainRoute[] = [
     'POST',
     '/groups/:group/rebuild',
     {
-      about: "rebuilds this node's replica of a group from the other nodes",
-      names: { group: 'its number' },
+      about: "Rebuilds this node's replica of a Raft group from the other nodes.",
+      names: { group: 'The number of the Raft group.' },
       query: changeQuery,
       answers: { 202: Rebuilding },
     },
@@ -145,8 +145,8 @@ export const plainRoutes: readonly PlainRoute[] = [
     'POST',
     '/cluster/nodes/:node/leave',
     {
-      about: 'moves everything off a node, and then ends it',
-      names: { node: 'its number' },
+      about: 'Moves all replicas off a node, and then removes the node from the cluster.',
+      names: { node: 'The node number.' },
       query: leaveQuery,
       answers: { 202: Leaving },
     },
@@ -289,7 +289,7 @@ const replyHealth = (response: ServerResponse, health: Health): void =>
 /** Answers while the node starts. The request had no effect, so clients may repeat it. */
 export function replyStarting(response: ServerResponse): void {
   response.setHeader('retry-after', '1');
-  reply(response, 503, { error: 'starting', reason: 'this node serves no clients yet' });
+  reply(response, 503, { error: 'starting', reason: 'this node is starting and is not serving clients yet' });
 }
 
 export function reply(response: ServerResponse, code: number, value: unknown): void {

@@ -83,7 +83,7 @@ export class Sessions {
     if (token.length <= this.#lengthMax) return token;
     throw new BrokerError(
       'not-allowed',
-      'the scopes of this user are too long for a login of the web UI (oauth.token.bytes.max)',
+      "this user's token scopes are too long for a web UI session (oauth.token.bytes.max)",
     );
   }
 

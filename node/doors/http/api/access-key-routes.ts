@@ -18,14 +18,14 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
     route(
       'GET',
       'users/:user/access-keys',
-      { about: 'ids of the user’s access keys', answers: { 200: arrayOf(AccessKey) } },
+      { about: "Lists the IDs of a user's access keys.", answers: { 200: arrayOf(AccessKey) } },
       (_, { user }) => ok(userOf(user).accessKeys.map(({ id }) => ({ id }))),
     ),
     route(
       'POST',
       'users/:user/access-keys',
       {
-        about: 'makes an access key for Amazon SQS. The answer has its `secret`, which is not shown again',
+        about: 'Creates an access key for Amazon SQS clients. The response contains the `secret`, which is never shown again.',
         answers: { 201: CreatedAccessKey },
       },
       async (request, { user }) => {
@@ -38,7 +38,7 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
     route(
       'DELETE',
       'users/:user/access-keys/:id',
-      { about: 'deletes an access key: its signatures are refused from now on', answers: whenDone },
+      { about: 'Deletes an access key. Requests signed with the key are then rejected.', answers: whenDone },
       async (request, { user, id }) => {
         const record = userOf(user);
         if (!record.accessKeys.some((key) => key.id === id))

@@ -39,10 +39,10 @@ export function describeUser({ name, password, tags, limits }: UserRecord): User
 }
 
 export const userBody = f.object({
-  password: f.optional(f.about(f.text, 'without it or a hash, the user has no password afterwards')),
-  password_hash: f.nullish(f.about(f.text, 'in place of `password`')),
-  hashing_algorithm: f.unchecked({ type: 'string', description: 'of `password_hash`' }),
-  scram: f.optional(f.about(f.boolean, 'Kafka clients may log in by SCRAM'), false),
+  password: f.optional(f.about(f.text, 'The password. If neither a password nor a hash is given, the user is left without a password.')),
+  password_hash: f.nullish(f.about(f.text, 'A password hash, as an alternative to `password`.')),
+  hashing_algorithm: f.unchecked({ type: 'string', description: 'The algorithm that produced `password_hash`.' }),
+  scram: f.optional(f.about(f.boolean, 'If true, Kafka clients can log in as this user with SCRAM.'), false),
   tags: f.textList,
 });
 export const permissionBody = f.object({ configure: f.pattern, write: f.pattern, read: f.pattern });
@@ -58,9 +58,9 @@ export async function readUser(
   rules: PasswordRules,
 ): Promise<{ readonly password: Password | null; readonly tags: readonly string[] }> {
   const { password, password_hash: hash, hashing_algorithm: algorithm, scram, tags } = given;
-  if (scram && password === undefined) throw badRequest(`${what}.scram needs the password: its keys are made from it`);
+  if (scram && password === undefined) throw badRequest(`${what}.scram requires a password, because the SCRAM keys are derived from it`);
   if (password !== undefined && typeof hash === 'string')
-    throw badRequest(`${what} has both password and password_hash: one of them is needed`);
+    throw badRequest(`${what} has both password and password_hash: specify only one of them`);
   // With an empty password, logins with a password fail, as in RabbitMQ. Such a user logs in by certificate.
   if (password === '') return { password: null, tags };
   if (password !== undefined) {
@@ -112,7 +112,7 @@ export function accessRoutes(context: Context): Route[] {
     const known = access().topicPermissionsOf(user(names.user).name, context.admin.vhost(names.vhost));
     const found = known.find((one) => one.exchange === exchange);
     if (found === undefined)
-      throw new BrokerError('not-found', `user '${names.user}' has no topic permissions at exchange '${exchange}'`);
+      throw new BrokerError('not-found', `user '${names.user}' has no topic permissions on exchange '${exchange}'`);
     return found;
   };
   const limited = (records: Iterable<UserRecord>): LimitsOfUser[] =>
@@ -120,11 +120,11 @@ export function accessRoutes(context: Context): Route[] {
       .filter(({ limits }) => Object.keys(limits).length > 0)
       .map(({ name, limits }) => ({ user: name, value: limits }));
   return [
-    route('GET', 'users', listing('all users', User), ({ query }) => users(access().users(), query)),
+    route('GET', 'users', listing('Lists all users.', User), ({ query }) => users(access().users(), query)),
     route(
       'GET',
       'users/without-permissions',
-      listing('users without permissions in any virtual host', User),
+      listing('Lists the users that have no permissions in any virtual host.', User),
       async ({ query }) => {
         const all = await collect(access().permissions(), () => true, turns);
         const permitted = new Set(all.map(({ user: name }) => name));
@@ -134,7 +134,7 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'POST',
       'users/bulk-delete',
-      { about: 'deletes several users', body: f.object({ users: f.textList }), answers: whenDone },
+      { about: 'Deletes several users.', body: f.object({ users: f.textList }), answers: whenDone },
       async (request) => {
         const names = (await request.body()).users;
         for (const { uid, name } of names.map(user))
@@ -142,13 +142,13 @@ export function accessRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'users/:user', { about: 'one user', answers: { 200: User } }, (_, names) =>
+    route('GET', 'users/:user', { about: 'Returns a user.', answers: { 200: User } }, (_, names) =>
       ok(describeUser(user(names.user))),
     ),
     route(
       'PUT',
       'users/:user',
-      { about: 'makes or changes a user', body: userBody, bodyName: 'user', answers: whenSet },
+      { about: 'Creates or updates a user.', body: userBody, bodyName: 'user', answers: whenSet },
       async (request, names) => {
         const name = shortText(names.user, 'user');
         const isNew = access().user(name) === undefined;
@@ -163,7 +163,7 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'users/:user',
-      { about: 'deletes a user; connections of this user end', answers: whenDone },
+      { about: "Deletes a user and closes the user's connections.", answers: whenDone },
       async (request, names) => {
         const { uid, name } = user(names.user);
         await context.admin.change(request, { kind: 'deleteUser', uid }, name);
@@ -173,29 +173,29 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'GET',
       'users/:user/permissions',
-      { about: 'permissions of a user', answers: { 200: arrayOf(Permission) } },
+      { about: "Lists a user's permissions.", answers: { 200: arrayOf(Permission) } },
       (_, names) => ok([...access().permissions({ user: user(names.user).name })]),
     ),
     route(
       'GET',
       'users/:user/topic-permissions',
-      { about: 'topic permissions of a user', answers: { 200: arrayOf(TopicPermission) } },
+      { about: "Lists a user's topic permissions.", answers: { 200: arrayOf(TopicPermission) } },
       (_, names) => ok([...access().topicPermissions({ user: user(names.user).name })]),
     ),
-    route('GET', 'permissions', listing('all permissions', Permission), ({ query }) =>
+    route('GET', 'permissions', listing('Lists the permissions of all users.', Permission), ({ query }) =>
       permissions<Permission>(access().permissions(), query),
     ),
     route(
       'GET',
       'permissions/:vhost/:user',
-      { about: 'permissions of a user in a virtual host', answers: { 200: Permission } },
+      { about: "Returns a user's permissions in a virtual host.", answers: { 200: Permission } },
       (_, names) => ok(permission(names.vhost, names.user)),
     ),
     route(
       'PUT',
       'permissions/:vhost/:user',
       {
-        about: 'sets the permissions of a user in a virtual host',
+        about: "Sets a user's permissions in a virtual host.",
         body: permissionBody,
         bodyName: 'permission',
         answers: whenSet,
@@ -212,20 +212,20 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'permissions/:vhost/:user',
-      { about: 'takes the permissions of a user in a virtual host away', answers: whenDone },
+      { about: "Revokes a user's permissions in a virtual host.", answers: whenDone },
       async (request, names) => {
         const { user: name, vhost } = permission(names.vhost, names.user);
         await context.admin.change(request, { kind: 'clearPermission', user: name, vhost });
         return done;
       },
     ),
-    route('GET', 'topic-permissions', listing('all topic permissions', TopicPermission), ({ query }) =>
+    route('GET', 'topic-permissions', listing('Lists the topic permissions of all users.', TopicPermission), ({ query }) =>
       permissions<TopicPermission>(access().topicPermissions(), query),
     ),
     route(
       'GET',
       'topic-permissions/:vhost/:user',
-      { about: 'topic permissions of a user in a virtual host', answers: { 200: arrayOf(TopicPermission) } },
+      { about: "Lists a user's topic permissions in a virtual host.", answers: { 200: arrayOf(TopicPermission) } },
       (_, names) => {
         const found = access().topicPermissionsOf(user(names.user).name, context.admin.vhost(names.vhost));
         // Terraform's provider fails on an empty list, so answer with an error instead.
@@ -237,7 +237,7 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'PUT',
       'topic-permissions/:vhost/:user',
-      { about: 'limits the routing keys of a user at a topic exchange', body: topicPermissionBody, answers: whenSet },
+      { about: "Sets a user's topic permissions, which restrict the routing keys that the user can use on a topic exchange.", body: topicPermissionBody, answers: whenSet },
       async (request, names) => {
         const { name } = user(names.user);
         const vhost = context.admin.vhost(names.vhost);
@@ -254,8 +254,8 @@ export function accessRoutes(context: Context): Route[] {
       'DELETE',
       'topic-permissions/:vhost/:user',
       {
-        about: 'takes the topic permissions of a user in a virtual host away',
-        query: { exchange: f.optional(f.about(f.text, 'only those at this exchange')) },
+        about: "Removes a user's topic permissions in a virtual host.",
+        query: { exchange: f.optional(f.about(f.text, 'Removes only the topic permissions on this exchange.')) },
         answers: whenDone,
       },
       async (request, names) => {
@@ -268,39 +268,39 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'GET',
       'topic-permissions/:vhost/:user/:exchange',
-      { about: 'topic permissions of a user at one exchange', answers: { 200: TopicPermission } },
+      { about: "Returns a user's topic permissions on one exchange.", answers: { 200: TopicPermission } },
       (_, names) => ok(topicPermission(names)),
     ),
     route(
       'DELETE',
       'topic-permissions/:vhost/:user/:exchange',
-      { about: 'takes the topic permissions of a user at one exchange away', answers: whenDone },
+      { about: "Removes a user's topic permissions on one exchange.", answers: whenDone },
       async (request, names) => {
         const { user: name, vhost, exchange } = topicPermission(names);
         await context.admin.change(request, { kind: 'clearTopicPermission', user: name, vhost, exchange });
         return done;
       },
     ),
-    route('GET', 'user-limits', { about: 'limits of all users', answers: { 200: arrayOf(LimitsOfUser) } }, () =>
+    route('GET', 'user-limits', { about: 'Lists the limits of all users.', answers: { 200: arrayOf(LimitsOfUser) } }, () =>
       ok(limited(access().users())),
     ),
     route(
       'GET',
       'user-limits/:user',
-      { about: 'limits of a user', answers: { 200: arrayOf(LimitsOfUser) } },
+      { about: "Returns a user's limits.", answers: { 200: arrayOf(LimitsOfUser) } },
       (_, names) => ok(limited([user(names.user)])),
     ),
     route(
       'PUT',
       'user-limits/:user/:limit',
-      { about: 'sets a limit of a user', names: { limit: listed(userLimits) }, body: limitBody, answers: whenDone },
+      { about: 'Sets a limit for a user.', names: { limit: listed(userLimits) }, body: limitBody, answers: whenDone },
       async (request, names) => {
         const { value } = await request.body();
         const limit = readLimit(admin.metadata, userLimits, names.limit, value, 'value');
         if (access().user(names.user) === undefined)
           throw new BrokerError(
             'not-found',
-            `no user '${names.user}'. To limit the holder of a token, add a user of that name without a password`,
+            `no user '${names.user}'. To set a limit for a user who logs in with a token, first create a user with that name and no password`,
           );
         await context.admin.change(request, { kind: 'setUserLimit', user: names.user, ...limit });
         return done;
@@ -309,7 +309,7 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'user-limits/:user/:limit',
-      { about: 'takes a limit of a user away', answers: whenDone },
+      { about: 'Removes a limit from a user.', answers: whenDone },
       async (request, names) => {
         const limit = limitNamed(userLimits, names.limit);
         await context.admin.change(request, {

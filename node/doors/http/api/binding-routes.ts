@@ -48,16 +48,16 @@ export function bindingRoutes(context: Context): Route[] {
   const answer = async ({ query }: ApiRequest<ListQuery>, bindings: Iterable<BindingRecord>) =>
     ok(await list(bindings, bindingKind, query, options, turns));
   return [
-    route('GET', 'bindings', listing('all bindings', Binding), (request) =>
+    route('GET', 'bindings', listing('Lists all bindings.', Binding), (request) =>
       answer(request, bindingsOf(visibleVhosts(metadata.access, request.principal))),
     ),
-    route('GET', 'bindings/:vhost', listing('bindings of a virtual host', Binding), (request, { vhost }) =>
+    route('GET', 'bindings/:vhost', listing('Lists the bindings in a virtual host.', Binding), (request, { vhost }) =>
       answer(request, bindingsOf(only(context.admin.vhost(vhost)))),
     ),
     route(
       'GET',
       'queues/:vhost/:queue/bindings',
-      listing('bindings of a queue', Binding),
+      listing("Lists a queue's bindings.", Binding),
       (request, { vhost, queue }) => {
         const record = context.queue(vhost, queue);
         return answer(request, [implied(record), ...metadata.bindingsTo(vhost, 'queue', record.name)]);
@@ -66,13 +66,13 @@ export function bindingRoutes(context: Context): Route[] {
     route(
       'GET',
       'exchanges/:vhost/:exchange/bindings/source',
-      listing('bindings from an exchange', Binding),
+      listing('Lists the bindings that have this exchange as their source.', Binding),
       (request, { vhost, exchange }) => answer(request, from(vhost, exchange)),
     ),
     route(
       'GET',
       'exchanges/:vhost/:exchange/bindings/destination',
-      listing('bindings to an exchange', Binding),
+      listing('Lists the bindings that have this exchange as their destination.', Binding),
       (request, { vhost, exchange }) =>
         answer(request, metadata.bindingsTo(vhost, 'exchange', context.exchange(vhost, exchange).name)),
     ),
@@ -97,18 +97,18 @@ export function bindingRoutes(context: Context): Route[] {
         throw new BrokerError('not-found', `no binding '${names.key}' from '${names.source}' to '${names.name}'`);
       };
       return [
-        route('GET', path, listing(`bindings between an exchange and ${article}`, Binding), async (request, names) =>
+        route('GET', path, listing(`Lists the bindings between an exchange and ${article}.`, Binding), async (request, names) =>
           answer(request, await between(names)),
         ),
         route(
           'POST',
           path,
           {
-            about: `binds ${article} to an exchange`,
+            about: `Binds ${article} to an exchange.`,
             body: bindingBody,
             bodyName: 'binding',
             answers: { 201: null },
-            answerHeaders: { location: 'the destination and the key of the binding' },
+            answerHeaders: { location: 'The relative URL of the new binding, which consists of its destination and its key.' },
           },
           async (request, { vhost, source, name }) => {
             const given = await request.body();
@@ -125,8 +125,8 @@ export function bindingRoutes(context: Context): Route[] {
           'GET',
           `${path}/:key`,
           {
-            about: `one binding between an exchange and ${article}`,
-            names: { key: 'its `properties_key`' },
+            about: `Returns a binding between an exchange and ${article}.`,
+            names: { key: "The binding's `properties_key`." },
             answers: { 200: Binding },
           },
           async (_, names) => ok(describeBinding(await one(names))),
@@ -134,7 +134,7 @@ export function bindingRoutes(context: Context): Route[] {
         route(
           'DELETE',
           `${path}/:key`,
-          { about: `unbinds ${article} from an exchange`, answers: whenDone },
+          { about: `Unbinds ${article} from an exchange.`, answers: whenDone },
           async (request, names) => {
             const binding = await one(names);
             await context.admin.as(request, names.vhost, (client) =>

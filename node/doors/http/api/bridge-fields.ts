@@ -33,5 +33,5 @@ export function requireUpgradedNodes(metadata: MetadataView, what: string): void
 export function checkSpelling(given: Description, fields: f.Fields, what: string): void {
   const unknown = Object.keys(given).find((field) => !Object.hasOwn(fields, field));
   const meant = unknown === undefined ? null : nearest(unknown.toLowerCase(), Object.keys(fields));
-  if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: is ${meant} meant?`);
+  if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: did you mean ${meant}?`);
 }

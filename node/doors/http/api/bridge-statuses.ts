@@ -117,12 +117,12 @@ function findStanding(
     const status = found.get(node)?.get(keyOf(bridge));
     if (status !== undefined) return { node: nameOf(node), ...status };
   }
-  const hint = 'if this lasts, look at the findings about the nodes';
-  if (queue === null) return { state: 'unknown', reason: 'no node says that it runs it', hint };
+  const hint = 'if this persists, check the findings for problems with the nodes';
+  if (queue === null) return { state: 'unknown', reason: 'no node reports that it is running it', hint };
   const silence = missing.find(({ node }) => node === leader)?.reason;
-  const fault = silence === undefined ? 'has not started it yet' : `does not answer (${silence})`;
+  const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =
-    leader === 0 ? 'its queue has no leader, which would run it' : `node ${nameOf(leader)} should run it, and ${fault}`;
+    leader === 0 ? 'its queue has no leader to run it' : `node ${nameOf(leader)} should be running it, but ${fault}`;
   return { state: 'unknown', reason, hint };
 }
 

@@ -106,7 +106,7 @@ export class BridgeStore {
     const found = this.find(bridge);
     if (found === undefined || hasTag(principal, 'administrator')) return;
     if (this.#reaches(principal, found, changeableVhosts(this.#admin.metadata.access, principal))) return;
-    const text = `${bridge.component} '${bridge.name}' is another user's: changing it takes permissions in the vhosts of both its ends`;
+    const text = `${bridge.component} '${bridge.name}' belongs to another user: changing it requires permissions in both its source and destination vhosts`;
     throw new BrokerError('not-authorised', text);
   }
 
@@ -162,10 +162,10 @@ export class BridgeStore {
     if (!isInForce(kind.since, metadata.machineVersion))
       throw new Unsupported(notYetInForce(kind.since, `a ${component}`, metadata));
     if (name === '' || Buffer.byteLength(name) > kind.nameBytesMax)
-      throw badRequest(`the name of a ${component} must have 1 to ${kind.nameBytesMax} bytes`);
+      throw badRequest(`the ${component} name must be 1 to ${kind.nameBytesMax} bytes long`);
     // The name is part of that of its own queue, which clients could not name then.
     if (component === shovelComponent && /[\r\n]/.test(name))
-      throw badRequest('the name of a shovel must have no line break');
+      throw badRequest('a shovel name cannot contain a line break');
     this.checkChange(author, bridge);
     const given = f.check(f.anyObject, value, what);
     const isAdministrator = hasTag(author, 'administrator');
@@ -174,19 +174,19 @@ export class BridgeStore {
     const user = named === undefined ? self : named;
     if (user === undefined)
       throw badRequest(
-        `${what}.user is missing, and '${author.user}' is no user of the cluster: an administrator must name one`,
+        `${what}.user is missing, and '${author.user}' is not a user stored in the cluster: an administrator must specify the user`,
       );
     if (user !== self && !isAdministrator)
-      throw new BrokerError('not-authorised', `${what}.user: only an administrator names another user; leave it out`);
+      throw new BrokerError('not-authorised', `${what}.user: only an administrator can specify another user; omit this field`);
     const stored = this.open(this.find(bridge));
     const isForeign = stored !== null && !isAdministrator && stored.userUid !== author.uid;
-    const none = 'the cluster does not have it (an export has secrets only with --secrets or ?secrets=true)';
-    const kept = isForeign ? `the ${component} is another user's` : (stored?.definition ?? none);
+    const none = 'the cluster has no stored value for it (exports include secrets only with --secrets or ?secrets=true)';
+    const kept = isForeign ? `the ${component} belongs to another user` : (stored?.definition ?? none);
     const definition = kind.read({ ...given, user }, what, kept);
     const fixed = stored === null ? undefined : kind.fixedField?.(bridge, stored.definition, definition);
     if (fixed === undefined) return definition;
     throw badRequest(
-      `${what}.${fixed} cannot change, because its queue at the other broker keeps its arguments: add a ${component} of another name, and then delete this one; while both run, messages come twice`,
+      `${what}.${fixed} cannot be changed, because the queue on the remote broker keeps its original arguments: add a new ${component} with a different name, then delete this one. Messages are duplicated while both are running`,
     );
   }
 
@@ -195,7 +195,7 @@ export class BridgeStore {
     const { bridgesMax } = this.#rules;
     if (count > bridgesMax)
       throw new Unsupported(
-        `the cluster may have ${bridgesMax} pushes, shovels and upstreams: delete one, or raise bridges.max`,
+        `the cluster is limited to ${bridgesMax} pushes, shovels and upstreams in total: delete one, or raise bridges.max`,
       );
   }
 
@@ -212,7 +212,7 @@ export class BridgeStore {
   /** As `misfit`, but whatever its addresses are. */
   localMisfit(bridge: BridgeName, definition: BridgeDefinition): string | null {
     const user = this.#admin.metadata.access.user(definition.user);
-    if (user === undefined) return `user: there is no user '${definition.user}'; add it first`;
+    if (user === undefined) return `user: there is no user '${definition.user}'; create the user first`;
     const principal = { user: user.name, uid: user.uid, tags: user.tags };
     return this.#kinds[bridge.component]!.misfit(bridge.vhost, this.#complete(bridge, definition), principal);
   }
@@ -275,7 +275,7 @@ export class BridgeStore {
     const stored = this.open(present);
     if (stored === null)
       throw badRequest(
-        `${bridge.component} '${bridge.name}' is sealed with another cluster secret: define it again, or name that secret with cluster.secret.previous`,
+        `${bridge.component} '${bridge.name}' was encrypted with a different cluster secret: define it again, or set cluster.secret.previous to that secret`,
       );
     const { paused = false, ...rest } = stored.definition;
     if (verb === (paused ? 'pause' : 'resume')) return this.#reviews.ask();

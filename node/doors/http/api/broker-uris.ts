@@ -59,10 +59,10 @@ const readLocalUris = (uris: readonly unknown[], user: unknown, what: string): s
   uris.map((uri) => {
     const local = localUri(uri);
     if (local === null)
-      throw badRequest(`${what} has URIs with and without a host: a list names the nodes of one broker`);
-    if (local.vhost !== localUri(uris[0])!.vhost) throw badRequest(`${what} names several vhosts: keep one`);
+      throw badRequest(`${what} mixes URIs with and without a host: all URIs in a list must refer to the same broker`);
+    if (local.vhost !== localUri(uris[0])!.vhost) throw badRequest(`${what} refers to more than one vhost: use the same vhost in all URIs`);
     if ((local.user ?? user) !== user)
-      throw badRequest(`${what} names a second user, and a shovel or upstream acts as one: leave it out`);
+      throw badRequest(`${what} contains a different user, but a shovel or upstream runs as a single user: remove the user from the URI`);
     return withQueryPassword(uri as string, '').replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@');
   });
 
@@ -78,7 +78,7 @@ function readRemoteUris(uris: readonly unknown[], what: string, kept: readonly s
     vhosts.add(address.vhost);
     return uri;
   });
-  if (vhosts.size > 1) throw badRequest(`${what} names several vhosts: keep one`);
+  if (vhosts.size > 1) throw badRequest(`${what} refers to more than one vhost: use the same vhost in all URIs`);
   return read;
 }
 
@@ -88,7 +88,7 @@ function restore(uri: string, at: number, what: string, kept: readonly string[] 
   const found = candidates.find((one) => hideIn(one) === uri);
   if (found !== undefined) return found;
   const why = typeof kept === 'string' ? kept : 'the URI has changed';
-  throw new Unsupported(`${what} has a ${hidden} password, but ${why}: give the password itself`);
+  throw new Unsupported(`${what} has the placeholder ${hidden} as its password, but ${why}: enter the actual password`);
 }
 
 /** Returns why nodes would not connect to one of these checked URIs, beginning with the field's name; or null. `isOwn`: as in `Remote`. */
@@ -104,7 +104,7 @@ export function urisRefusal(
     const address = readAddress(uri);
     const refusal =
       typeof address === 'string'
-        ? 'it is a placeholder; give a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST'
+        ? 'the URI is a placeholder; enter a real URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST'
         : refusalOf({ ...address, own: { ...address.own, isCertain: isOwn } }, vhost);
     if (refusal !== null) return `${field}: ${refusal}`;
   }

@@ -19,7 +19,7 @@ export function changeRoutes(context: Context): Route[] {
       'GET',
       'changes',
       listing(
-        'changes of users, virtual hosts, permissions, policies and parameters: by which user, from where and when; latest first',
+        'Lists recent changes to users, virtual hosts, permissions, policies and parameters, newest first. Each entry has the user, the client address and the time.',
         Change,
       ),
       async ({ query }) => {

@@ -11,7 +11,7 @@ export const checkupRoutes = (context: Context): Route[] => [
     'checkup',
     {
       about:
-        'versions, clocks, connections between the nodes, and how long the disk of each takes for a durable write, which is measured',
+        "Returns each node's version, clock offset and connections to the other nodes, and measures how long a durable write takes on each node's disk.",
       answers: { 200: Checkup },
     },
     async () => ok(await checkUp(context)),

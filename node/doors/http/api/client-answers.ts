@@ -75,7 +75,7 @@ export function answerForClients(
   admin.answer(closeQuestion, (body) => {
     const { reason, ...selection } = Object(body) as { readonly reason?: unknown } & Selection;
     if (selection.connection === undefined && selection.user === undefined)
-      throw new Error('nothing says which connections are to be closed');
+      throw new Error('the request does not specify which connections to close');
     let count = 0;
     for (const { clients } of listeners)
       for (const client of [...clients]) {
@@ -90,7 +90,7 @@ export function answerForClients(
 /** The other node may run a later version: unknown requests fail, and the log says so. */
 function readRequest(body: unknown): PageRequest {
   if (!isObject(body) || !clientLists.includes(body.list as ClientList))
-    throw new Error(`no such list of clients: ${JSON.stringify(body)}`);
+    throw new Error(`unknown client list: ${JSON.stringify(body)}`);
   return body as unknown as PageRequest;
 }
 

@@ -37,9 +37,9 @@ type Wanted<List extends ClientList> = PageRequest & { readonly list: List };
 
 const partialList = <Row extends f.Schema>(about: string, row: Row) => ({
   ...listing(about, row),
-  answerHeaders: { [missingHeader]: 'the nodes that did not answer, if the list is not complete' },
+  answerHeaders: { [missingHeader]: 'The nodes that did not respond. Present only if the list is incomplete.' },
 });
-const closing = (about: string) => ({ about, headers: { 'x-reason': 'tells the client why' }, answers: whenDone });
+const closing = (about: string) => ({ about, headers: { 'x-reason': 'The reason for closing, which is sent to the client.' }, answers: whenDone });
 
 interface Found<Row> {
   readonly rows: readonly Row[];
@@ -56,36 +56,36 @@ export function clientRoutes(context: Context): Route[] {
   const connectionNamed = async (request: ApiRequest, connection: string, tag: Tag = 'monitoring') =>
     ownOr(tag, request, one(await find(context, { list: 'connections', connection }), 'connection', connection));
   return [
-    route('GET', 'connections', partialList('connections of all nodes', Connection), (request) =>
+    route('GET', 'connections', partialList('Lists the client connections on all nodes.', Connection), (request) =>
       listed(request, { list: 'connections' }),
     ),
     route(
       'GET',
       'connections/:connection',
-      { about: 'one connection', answers: { 200: Connection } },
+      { about: 'Returns a connection.', answers: { 200: Connection } },
       async (request, { connection }) => ok(await connectionNamed(request, connection)),
     ),
-    route('DELETE', 'connections/:connection', closing('closes a connection'), async (request, { connection }) => {
+    route('DELETE', 'connections/:connection', closing('Closes a connection.'), async (request, { connection }) => {
       await connectionNamed(request, connection, 'administrator');
       return close(context, { connection }, request);
     }),
     route(
       'GET',
       'connections/username/:user',
-      partialList('connections of a user', Connection),
+      partialList("Lists a user's connections.", Connection),
       (request, { user }) => {
         ownOr('monitoring', request, { user });
         return listed(request, { list: 'connections', user });
       },
     ),
-    route('DELETE', 'connections/username/:user', closing('closes all connections of a user'), (request, { user }) => {
+    route('DELETE', 'connections/username/:user', closing("Closes all of a user's connections."), (request, { user }) => {
       ownOr('administrator', request, { user });
       return close(context, { user }, request);
     }),
     route(
       'GET',
       'connections/:connection/channels',
-      partialList('channels of a connection', Channel),
+      partialList("Lists a connection's channels.", Channel),
       async (request, { connection }) => {
         await connectionNamed(request, connection);
         return listed(request, { list: 'channels', connection });
@@ -94,16 +94,16 @@ export function clientRoutes(context: Context): Route[] {
     route(
       'GET',
       'vhosts/:vhost/connections',
-      partialList('connections to a virtual host', Connection),
+      partialList('Lists the connections to a virtual host.', Connection),
       (request, { vhost }) => listed(request, { list: 'connections', vhost: context.admin.vhost(vhost) }),
     ),
-    route('GET', 'channels', partialList('channels of all connections', Channel), (request) =>
+    route('GET', 'channels', partialList('Lists the channels of all connections.', Channel), (request) =>
       listed(request, { list: 'channels' }),
     ),
     route(
       'GET',
       'channels/:channel',
-      { about: 'one channel, with its consumers', answers: { 200: Channel } },
+      { about: 'Returns a channel and its consumers.', answers: { 200: Channel } },
       async (request, { channel }) => {
         const connection = channel.replace(/ \(\d+\)$/, '');
         const found = await find(context, { list: 'channels', connection });
@@ -114,13 +114,13 @@ export function clientRoutes(context: Context): Route[] {
         return ok({ ...row, consumer_details: its });
       },
     ),
-    route('GET', 'vhosts/:vhost/channels', partialList('channels of a virtual host', Channel), (request, { vhost }) =>
+    route('GET', 'vhosts/:vhost/channels', partialList('Lists the channels in a virtual host.', Channel), (request, { vhost }) =>
       listed(request, { list: 'channels', vhost: context.admin.vhost(vhost) }),
     ),
-    route('GET', 'consumers', partialList('consumers of all queues', Consumer), (request) =>
+    route('GET', 'consumers', partialList('Lists the consumers of all queues.', Consumer), (request) =>
       listed(request, { list: 'consumers' }),
     ),
-    route('GET', 'consumers/:vhost', partialList('consumers of a virtual host', Consumer), (request, { vhost }) =>
+    route('GET', 'consumers/:vhost', partialList('Lists the consumers in a virtual host.', Consumer), (request, { vhost }) =>
       listed(request, { list: 'consumers', vhost: context.admin.vhost(vhost) }),
     ),
   ];
@@ -133,7 +133,7 @@ const mayDoAll = (tag: Tag, { principal }: ApiRequest): boolean => principal.uid
 function ownOr<Row extends { readonly user: string }>(tag: Tag, request: ApiRequest, row: Row): Row {
   const { user } = request.principal;
   if (row.user === user || mayDoAll(tag, request)) return row;
-  throw new BrokerError('not-authorised', `user '${user}' needs the tag ${tag} for connections of other users`);
+  throw new BrokerError('not-authorised', `user '${user}' needs the tag ${tag} to access other users' connections`);
 }
 
 async function listAll<List extends ClientList>(
@@ -215,7 +215,7 @@ function describeMissing(
 export function one<Row>({ rows, missing, isPartial }: Found<Row>, what: string, name: string): Row {
   const [found] = rows;
   if (found !== undefined) return found;
-  const rest = missing === '' ? '' : `; without an answer from ${missing}`;
+  const rest = missing === '' ? '' : `; no response from ${missing}`;
   throw new BrokerError(isPartial ? 'unavailable' : 'not-found', `no ${what} '${name}'${rest}`);
 }
 
@@ -225,5 +225,5 @@ async function close({ admin }: Context, selection: Selection, request: ApiReque
   const { missing } = await admin.ask(closeQuestion, { ...selection, reason });
   const open = describeMissing(admin.status().nodes, missing);
   if (!open.isPartial) return done;
-  throw new BrokerError('unavailable', `connections may be open at nodes that did not answer: ${open.missing}`);
+  throw new BrokerError('unavailable', `connections may still be open on nodes that did not respond: ${open.missing}`);
 }

@@ -16,15 +16,15 @@ import { describeMemory, describeNodes, nodeKind } from './nodes.ts';
 export function clusterRoutes(context: Context): Route[] {
   const { admin, options, statistics, turns } = context;
   return [
-    route('GET', 'cluster-name', { about: 'the name of the cluster', answers: { 200: ClusterName } }, () =>
+    route('GET', 'cluster-name', { about: 'Returns the cluster name.', answers: { 200: ClusterName } }, () =>
       ok({ name: shownClusterName(admin.metadata, admin.status()) }),
     ),
     route(
       'PUT',
       'cluster-name',
       {
-        about: 'changes the name under which tools show the cluster',
-        body: f.object({ name: f.nonEmpty('must be a text') }),
+        about: 'Sets the cluster name that tools display.',
+        body: f.object({ name: f.nonEmpty('must be a non-empty string') }),
         answers: whenDone,
       },
       async (request) => {
@@ -39,7 +39,7 @@ export function clusterRoutes(context: Context): Route[] {
       'upgrade',
       {
         about:
-          'where an [upgrade](../operations/upgrade.md#hold-an-upgrade) stands: its state, the older nodes, and the hold',
+          'Returns the status of an [upgrade](../operations/upgrade.md#hold-an-upgrade): its state, the nodes that run an older version, and whether it is on hold.',
         answers: { 200: Upgrade },
       },
       () => {
@@ -55,13 +55,13 @@ export function clusterRoutes(context: Context): Route[] {
       },
     ),
     ...replicationRoutes(context),
-    route('GET', 'nodes', listing('all nodes', ClusterNode), async ({ query }) =>
+    route('GET', 'nodes', listing('Lists all nodes.', ClusterNode), async ({ query }) =>
       ok(await list(describeNodes(admin, await statistics.figures()), nodeKind, query, options, turns)),
     ),
     route(
       'GET',
       'nodes/:node',
-      { about: 'one node; `rabbit@NAME` is understood as well', answers: { 200: ClusterNode } },
+      { about: 'Returns a node. The name can also be written as `rabbit@NAME`.', answers: { 200: ClusterNode } },
       async (_, { node }) => {
         const nodes = describeNodes(admin, await statistics.figures());
         const wanted = nodes.some(({ name }) => name === node) ? node : node.replace(/^rabbit@/, '');
@@ -73,11 +73,11 @@ export function clusterRoutes(context: Context): Route[] {
     route(
       'GET',
       'nodes/:node/memory',
-      { about: 'what takes the memory of a node, by the kinds of RabbitMQ', answers: { 200: NodeMemory } },
+      { about: "Returns a node's memory usage, broken down into RabbitMQ's categories.", answers: { 200: NodeMemory } },
       async (_, { node }) => {
         const nodes = figuresByNode(admin.status(), await statistics.figures());
         const found = [...nodes.values()].find(({ name }) => name === node || `rabbit@${name}` === node);
-        if (found === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
+        if (found === undefined) throw new BrokerError('not-found', `node '${node}' does not exist or is not responding`);
         return ok({ memory: describeMemory(found) });
       },
     ),
@@ -94,7 +94,7 @@ function replicationRoutes({ admin }: Context): Route[] {
     route(
       'GET',
       'replication',
-      { about: 'how many replicas each shard should have, and how many shards do not have them yet', answers },
+      { about: 'Returns the replication factor and the number of shards that do not have that number of replicas yet.', answers },
       describe,
     ),
     route(
@@ -102,10 +102,10 @@ function replicationRoutes({ admin }: Context): Route[] {
       'replication',
       {
         about:
-          '[changes the number of replicas](../operations/cluster.md#change-the-replication-factor); the shards follow in the background',
+          '[Changes the replication factor](../operations/cluster.md#change-the-replication-factor). Shards add or remove replicas in the background.',
         body: f.object({
           replication: f.about(f.wholeNumber(), f.inWords(replications.map(String), 'or')),
-          force: f.about(f.flag, 'also if every message then has a single copy'),
+          force: f.about(f.flag, 'If true, applies the change even if it leaves only one copy of each message.'),
         }),
         answers,
       },

@@ -17,16 +17,16 @@ import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
 
-const protocol = f.optional(f.about(f.oneOf('kafka', 'amqp'), 'if a group and a reader share the name'));
+const protocol = f.optional(f.about(f.oneOf('kafka', 'amqp'), 'Selects the Kafka consumer group or the named AMQP reader when both have the same name.'));
 const moveBody = f.exactObject({
   to: f.about(
     f.unchecked({ anyOf: [{ type: 'string' }, { type: 'integer', format: 'int64' }] }).wrapped,
-    '`earliest`, `latest`, an offset, a time or an age',
+    'The new position: `earliest`, `latest`, an offset, a time or an age.',
   ),
-  topic: f.optional(f.about(f.text, 'only in this topic')),
-  partition: f.optional(f.about(f.wholeNumber(), 'only in this partition of `topic`')),
+  topic: f.optional(f.about(f.text, 'Changes only the offsets in this topic.')),
+  partition: f.optional(f.about(f.wholeNumber(), 'Changes only the offset in this partition. Requires `topic`.')),
   protocol,
-  dry_run: f.optional(f.about(f.boolean, 'changes nothing'), false),
+  dry_run: f.optional(f.about(f.boolean, 'If true, returns the new offsets without applying them.'), false),
 });
 type MoveRequest = ApiRequest<unknown, f.Output<typeof moveBody>>;
 
@@ -43,7 +43,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups',
       listing(
-        "consumer groups of [Kafka's clients](../protocols/kafka.md#consumer-groups), and named readers of streams: members, topics, and how many records they are behind. A process gives the 10,000 that are furthest behind, as far as they fit into `question.answer.bytes.max`",
+        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named stream readers with their members, topics and lag. Each broker process reports up to 10,000 groups, those with the highest lag, within the size limit `question.answer.bytes.max`.',
         ListedGroup,
       ),
       (request) => listed(request, () => true),
@@ -51,20 +51,20 @@ export function groupRoutes(context: Context): Route[] {
     route(
       'GET',
       'consumer-groups/:vhost',
-      listing('consumer groups and named readers of a virtual host', ListedGroup),
+      listing('Lists the consumer groups and named stream readers in a virtual host.', ListedGroup),
       (request, { vhost }) => listed(request, only(context.admin.vhost(vhost))),
     ),
     route(
       'GET',
       'consumer-groups/:vhost/:group',
-      { about: 'one group: its members, and its place in each partition', answers: { 200: Group } },
+      { about: 'Returns a consumer group with its members and its offset in each partition.', answers: { 200: Group } },
       async (_, { vhost, group }) => ok(describeGroup(await find(context, context.admin.vhost(vhost), group))),
     ),
     route(
       'POST',
       'consumer-groups/:vhost/:group/offsets',
       {
-        about: 'moves a group without members, or a named reader; answers with the old and new offsets',
+        about: 'Resets the offsets of a named stream reader, or of a consumer group that has no members. Returns the old and new offsets.',
         body: moveBody,
         answers: { 200: arrayOf(MovedOffset) },
       },
@@ -74,7 +74,7 @@ export function groupRoutes(context: Context): Route[] {
       'DELETE',
       'consumer-groups/:vhost/:group',
       {
-        about: 'deletes a group without members, or a named reader, and its offsets',
+        about: 'Deletes a named stream reader, or a consumer group that has no members, together with its offsets.',
         query: { protocol },
         answers: whenDone,
       },
@@ -117,16 +117,16 @@ async function find(context: Context, vhost: string, name: string): Promise<Grou
 async function ofRedis({ admin, options }: Context, vhost: string, name: string): Promise<BrokerError | null> {
   const { groups } = await admin.groups.list(options.snapshotMilliseconds);
   if (!groups.some((one) => one.protocol === 'redis' && one.vhost === vhost && one.name === name)) return null;
-  const text = `'${name}' is a consumer group of Redis: its stream shows it ("warren streams show"), and XGROUP moves or deletes it`;
+  const text = `'${name}' is a Redis consumer group: use "warren streams show" to view it, and XGROUP to reset or delete it`;
   return new BrokerError('not-found', text);
 }
 
 const noAnswer = (name: string) =>
-  new BrokerError('unavailable', `a node that may coordinate group '${name}' does not answer`);
+  new BrokerError('unavailable', `a node that may be the coordinator of group '${name}' is not responding`);
 const hasPending = (name: string) =>
   new BrokerError(
     'precondition-failed',
-    `consumer group '${name}' has offsets in an open transaction: wait for its end, or abort it ("warren transactions")`,
+    `consumer group '${name}' has offsets in an open transaction: wait for the transaction to finish, or abort it ("warren transactions")`,
   );
 const noGroup = (name: string, vhost: string) =>
   new BrokerError('not-found', `no consumer group '${name}' in vhost '${vhost}'`);
@@ -166,14 +166,14 @@ function checkOutcome(outcome: GroupOutcome, name: string, vhost: string): void 
     case 'in-use':
       throw new BrokerError(
         'precondition-failed',
-        `consumer group '${name}' has members: stop them first. One that died counts until its session is over, 45 seconds for most clients`,
+        `consumer group '${name}' has members: stop them first. A member that crashed stays in the group until its session times out, after 45 seconds for most clients`,
       );
     case 'gone':
       throw noGroup(name, vhost);
     case 'full':
       throw new BrokerError(
         'resource-error',
-        `there is no room for offsets of consumer group '${name}': delete other groups`,
+        `there is no space left to store the offsets of consumer group '${name}': delete other groups`,
       );
     case 'too-large':
       throw new BrokerError(
@@ -181,7 +181,7 @@ function checkOutcome(outcome: GroupOutcome, name: string, vhost: string): void 
         `the offsets of consumer group '${name}' exceed kafka.group.bytes.max`,
       );
     default:
-      throw new BrokerError('unavailable', `no node coordinates consumer group '${name}' at the moment: try again`);
+      throw new BrokerError('unavailable', `consumer group '${name}' currently has no coordinator: try again`);
   }
 }
 
@@ -196,7 +196,7 @@ function readTarget(given: unknown): Target {
   const what = `to is ${JSON.stringify(given)}`;
   if (/^-\d+$/.test(text))
     throw badRequest(
-      `${what}, and that may mean the end, the beginning or a step back: write latest, earliest or an offset`,
+      `${what}, but a negative offset is ambiguous: use latest, earliest or an absolute offset`,
     );
   return readPlace(text, what, 'earliest, latest');
 }
@@ -218,7 +218,7 @@ async function moveGroup(
   const { to, topic, partition, protocol, dry_run: isTrial } = await request.body();
   const target = readTarget(to);
   if (partition !== undefined && topic === undefined)
-    throw badRequest('partition must be a whole number, beside topic');
+    throw badRequest('partition can only be used together with topic');
   return context.admin.as(request, vhost, async ({ topics }) => {
     const refused = topics.groupRefusal(name);
     if (refused !== null) throw refused;
@@ -237,9 +237,9 @@ async function moveGroup(
     const isReader = ofReader.length > 0;
     if (isReader && found)
       throw badRequest(
-        `'${name}' is both a consumer group and a named reader of AMQP: choose by protocol, kafka or amqp`,
+        `'${name}' is both a consumer group and a named AMQP reader: set protocol to kafka or amqp`,
       );
-    if (!isReader && protocol === 'amqp') throw new BrokerError('not-found', `no reader '${name}' has a place there`);
+    if (!isReader && protocol === 'amqp') throw new BrokerError('not-found', `no named reader '${name}' has a stored offset in the selected streams`);
     const other = isReader || found || protocol === 'kafka' ? null : await ofRedis(context, vhost, name);
     if (other !== null) throw other;
     if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);
@@ -312,7 +312,7 @@ function chosen({ name, partitions }: Topic, partition: number | undefined): rea
   if (partition === undefined) return partitions;
   const place = partitions[partition];
   if (place === undefined)
-    throw badRequest(`topic '${name}' has no partition ${partition}: it has ${partitions.length}`);
+    throw badRequest(`topic '${name}' has no partition ${partition}: its partition count is ${partitions.length}`);
   return [place];
 }
 
@@ -322,7 +322,7 @@ async function offsetOf(topics: BrokerTopics, place: TopicPartition, target: Tar
   const state = isKnown
     ? await new Promise<Parameters<Parameters<BrokerTopics['state']>[1]>[0]>((resolve) => topics.state(place, resolve))
     : null;
-  if (state === null) throw new BrokerError('unavailable', `stream '${place.stream}' does not answer: try again`);
+  if (state === null) throw new BrokerError('unavailable', `stream '${place.stream}' is not responding: try again`);
   const { first, next, stable = next } = state;
   if (target === 'first') return first;
   // A reader that began within an open transaction would get only a part of it.

@@ -43,13 +43,13 @@ type Group = { -readonly [Name in keyof DeadLetters]: DeadLetters[Name] };
 
 const moveBody = f.object({
   count: f.optional(f.wholeNumber(1, movedMax), 1),
-  to: f.unchecked({ type: 'string', description: 'a queue; without it, dead letters go back to where they died' }),
-  from_queue: f.unchecked({ type: 'string', description: 'only those that died in this queue' }),
-  reason: f.unchecked({ type: 'string', description: 'only those that died for this reason' }),
+  to: f.unchecked({ type: 'string', description: 'The destination queue. By default, each dead letter is sent back to its source queue.' }),
+  from_queue: f.unchecked({ type: 'string', description: 'Moves only the dead letters that came from this queue.' }),
+  reason: f.unchecked({ type: 'string', description: 'Moves only the messages that were dead-lettered for this reason.' }),
 });
 
 const redriveBody = f.object({
-  to: f.nullish(f.about(f.nonEmpty('must be the name of a queue'), 'a queue for all of them')),
+  to: f.nullish(f.about(f.nonEmpty('must be the name of a queue'), 'The destination queue for all messages. By default, each dead letter is sent back to its source queue.')),
   per_second: f.optional(f.wholeNumber(1, redrivePerSecondMax), usualPace),
 });
 
@@ -59,7 +59,7 @@ export function deadLetterRoutes(context: Context): Route[] {
       'GET',
       'dead-letters',
       {
-        about: `dead letters by queue and reason, counted from the first ${messagesMax} messages of each queue where they wait`,
+        about: `Counts dead letters by source queue and reason. Only the first ${messagesMax} messages in each dead-letter queue are counted.`,
         answers: { 200: arrayOf(DeadLetters) },
       },
       async (request) => ok(await groupsOf(context, request)),
@@ -69,7 +69,7 @@ export function deadLetterRoutes(context: Context): Route[] {
       'queues/:vhost/:queue/move',
       {
         about:
-          'moves messages. Each is in one queue, even if nodes die meanwhile, [with two exceptions](../guides/queues.md#move-messages-between-queues)',
+          'Moves messages to another queue. Each message ends up in exactly one queue even if nodes fail during the move, [with two exceptions](../guides/queues.md#move-messages-between-queues).',
         body: moveBody,
         answers: { 200: Moved },
       },
@@ -77,7 +77,7 @@ export function deadLetterRoutes(context: Context): Route[] {
         const { count, to, from_queue: from, reason } = await request.body();
         const { name } = context.queue(vhost, queue);
         if (to !== undefined) context.queue(vhost, asText(to));
-        if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
+        if (to === name) throw badRequest(`the messages are already in queue '${name}'`);
         const targetOf = (message: StoredMessage): string | null => {
           const death = deathOf(message);
           // A dead letter of SQS has no `x-death`.
@@ -96,7 +96,7 @@ export function deadLetterRoutes(context: Context): Route[] {
       'queues/:vhost/:queue/redrive',
       {
         about:
-          'moves all messages back to the queues that they died in. The cluster goes on with it by itself, and each message arrives once',
+          'Starts a redrive, which sends all dead letters in the queue back to their source queues. The redrive runs in the background, and each message arrives exactly once.',
         body: redriveBody,
         answers: { 201: null },
       },
@@ -112,21 +112,21 @@ export function deadLetterRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue/redrive',
-      { about: 'how far the redrive is', answers: { 200: Redrive } },
+      { about: "Returns the progress of a queue's redrive.", answers: { 200: Redrive } },
       async (request, { vhost, queue }) => {
         const record = context.queue(vhost, queue);
         if (!visibleVhosts(context.admin.metadata.access, request.principal)(vhost))
-          throw new BrokerError('not-authorised', `vhost '${vhost}' is not yours`);
+          throw new BrokerError('not-authorised', `you have no permissions in vhost '${vhost}'`);
         const status = await context.admin.queueStatus(record);
-        if (status === undefined) throw new BrokerError('unavailable', `the shard of queue '${queue}' does not answer`);
-        if (status.redrive === undefined) throw new BrokerError('not-found', `queue '${queue}' had no redrive`);
+        if (status === undefined) throw new BrokerError('unavailable', `the shard that stores queue '${queue}' is not responding`);
+        if (status.redrive === undefined) throw new BrokerError('not-found', `no redrive has been started for queue '${queue}'`);
         return ok(describeRedrive(status.redrive));
       },
     ),
     route(
       'DELETE',
       'queues/:vhost/:queue/redrive',
-      { about: 'cancels the redrive. Messages that have left arrive all the same', answers: whenDone },
+      { about: "Cancels a queue's redrive. Messages that have already left the queue still reach their destination.", answers: whenDone },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
         await context.admin.as(request, vhost, (client) =>

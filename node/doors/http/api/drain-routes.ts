@@ -16,7 +16,7 @@ export function drainRoutes(context: Context): Route[] {
     route(
       'GET',
       'nodes/:node/drain',
-      { about: 'whether a node is drained, and whether it can be stopped', answers: { 200: Drain } },
+      { about: 'Returns whether a node is drained and whether it is safe to stop.', answers: { 200: Drain } },
       answer(null),
     ),
     route(
@@ -24,7 +24,7 @@ export function drainRoutes(context: Context): Route[] {
       'nodes/:node/drain',
       {
         about:
-          'drains a node for its maintenance: it hands what it leads to others, and takes nothing back until it is restarted or the drain ends',
+          'Drains a node for maintenance. The node transfers its leader roles to other nodes and accepts no new ones until it restarts or the drain is canceled.',
         answers: { 200: Drain },
       },
       answer(true),
@@ -32,7 +32,7 @@ export function drainRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'nodes/:node/drain',
-      { about: 'ends the drain: the node leads its share again', answers: { 200: Drain } },
+      { about: 'Cancels a drain, so that the node can become a leader again.', answers: { 200: Drain } },
       answer(false),
     ),
   ];

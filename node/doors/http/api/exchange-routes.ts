@@ -30,14 +30,14 @@ const outgoing = {
   payload_encoding: f.optional(f.oneOf('string', 'base64'), 'string'),
 };
 const oneMessage = f.object(outgoing);
-const unlessSeveral = 'needed, unless `messages` has some';
+const unlessSeveral = 'Required unless `messages` is used.';
 const publishBody = f.lenient(
   oneOrSeveral,
   f.object({
     ...outgoing,
     routing_key: f.optional(f.about(outgoing.routing_key, unlessSeveral)),
     payload: f.optional(f.about(outgoing.payload, unlessSeveral)),
-    messages: f.optional(f.about(f.list(oneMessage, 0, messagesMax, 'objects'), 'several in order, in place of one')),
+    messages: f.optional(f.about(f.list(oneMessage, 0, messagesMax, 'objects'), 'A list of messages to publish in order, instead of a single message.')),
   }),
 );
 
@@ -47,7 +47,7 @@ function oneOrSeveral(given: unknown): unknown {
   const { messages, ...one } = given;
   if (isNothing(messages)) return one.payload === undefined ? { messages } : one;
   if (one.payload === undefined || one.payload === null || one.payload === '') return { messages };
-  throw badRequest('the request has both payload and messages: put the payload into messages. Nothing was published');
+  throw badRequest('the request has both payload and messages: move the payload into messages. Nothing was published');
 }
 
 export function exchangeRoutes(context: Context): Route[] {
@@ -58,7 +58,7 @@ export function exchangeRoutes(context: Context): Route[] {
     for (const exchange of metadata.exchanges()) if (exchange.name !== '' && isWanted(exchange.vhost)) yield exchange;
   }
   return [
-    route('GET', 'exchanges', listing('all exchanges', Exchange), async ({ query, principal }) =>
+    route('GET', 'exchanges', listing('Lists all exchanges.', Exchange), async ({ query, principal }) =>
       ok(
         await list(
           exchangesOf(visibleVhosts(metadata.access, principal)),
@@ -69,7 +69,7 @@ export function exchangeRoutes(context: Context): Route[] {
         ),
       ),
     ),
-    route('GET', 'exchanges/:vhost', listing('exchanges of a virtual host', Exchange), async ({ query }, { vhost }) =>
+    route('GET', 'exchanges/:vhost', listing('Lists the exchanges in a virtual host.', Exchange), async ({ query }, { vhost }) =>
       ok(
         await list(
           exchangesOf(only(context.admin.vhost(vhost))),
@@ -83,7 +83,7 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'GET',
       'exchanges/:vhost/:exchange',
-      { about: 'one exchange', answers: { 200: Exchange } },
+      { about: 'Returns an exchange.', answers: { 200: Exchange } },
       async (_, { vhost, exchange }) => {
         const [description] = await exchangeKind(admin, statistics).more!.describe([context.exchange(vhost, exchange)]);
         return ok(description!);
@@ -92,7 +92,7 @@ export function exchangeRoutes(context: Context): Route[] {
     route(
       'PUT',
       'exchanges/:vhost/:exchange',
-      { about: 'declares an exchange', body: exchangeBody, bodyName: 'exchange', answers: whenSet },
+      { about: 'Declares an exchange.', body: exchangeBody, bodyName: 'exchange', answers: whenSet },
       async (request, { vhost, exchange }) => {
         const wanted = readExchange(context.exchangeName(exchange), await request.body(), 'exchange.');
         const isNew = metadata.exchange(vhost, wanted.name) === undefined;
@@ -106,8 +106,8 @@ export function exchangeRoutes(context: Context): Route[] {
       'DELETE',
       'exchanges/:vhost/:exchange',
       {
-        about: 'deletes an exchange',
-        query: { 'if-unused': f.about(f.queryFlag, 'only without bindings') },
+        about: 'Deletes an exchange.',
+        query: { 'if-unused': f.about(f.queryFlag, 'If true, deletes the exchange only if it has no bindings.') },
         answers: whenDone,
       },
       async (request, { vhost, exchange }) => {
@@ -123,10 +123,10 @@ export function exchangeRoutes(context: Context): Route[] {
       'GET',
       'exchanges/:vhost/:exchange/destinations',
       {
-        about: 'the queues that a message would reach, before selectors; publishes nothing',
+        about: 'Lists the queues that a message would be routed to, before selectors are applied. Nothing is published.',
         query: {
           routing_key: f.optional(f.shortText, ''),
-          headers: f.optional(f.about(f.text, 'as JSON, for exchanges that look at them'), '{}'),
+          headers: f.optional(f.about(f.text, 'The message headers as JSON, for exchanges that route by headers.'), '{}'),
         },
         answers: { 200: Destinations },
       },
@@ -143,7 +143,7 @@ export function exchangeRoutes(context: Context): Route[] {
       'POST',
       'exchanges/:vhost/:exchange/publish',
       {
-        about: 'publishes a message',
+        about: 'Publishes a message to an exchange.',
         headers: traceHeaders,
         body: publishBody,
         answers: { 200: anyOf(Routed, RoutedBatch) },

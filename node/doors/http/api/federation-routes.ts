@@ -47,22 +47,22 @@ export function federationRoutes(context: Context): Route[] {
     route(
       'GET',
       'federation-links',
-      links('the links of [federation](../guides/federation.md), and what they do'),
+      links('Lists all [federation](../guides/federation.md) links and their status.'),
       (request) => listed(request, false),
     ),
-    route('GET', 'federation-links/:vhost', links('links of a virtual host'), (request, { vhost }) =>
+    route('GET', 'federation-links/:vhost', links('Lists the federation links in a virtual host.'), (request, { vhost }) =>
       listed(request, false, vhost),
     ),
-    route('GET', 'federation-links/state/down', links('links that are held up or paused'), (request) =>
+    route('GET', 'federation-links/state/down', links('Lists the federation links that are down, blocked or paused.'), (request) =>
       listed(request, true),
     ),
-    route('GET', 'federation-links/:vhost/state/down', links('such links of a virtual host'), (request, { vhost }) =>
+    route('GET', 'federation-links/:vhost/state/down', links('Lists the federation links in a virtual host that are down, blocked or paused.'), (request, { vhost }) =>
       listed(request, true, vhost),
     ),
     route(
       'DELETE',
       'federation-links/vhost/:vhost/:id/:node/restart',
-      { about: 'restarts a link, and the others of its upstream, on whichever node', answers: whenDone },
+      { about: 'Restarts a federation link and all other links of the same upstream, on whichever node they run.', answers: whenDone },
       async (request, { vhost, id }) => {
         const link = bridges.links().links.find((one) => one.vhost === vhost && idOf(one) === id);
         if (link === undefined) throw new BrokerError('not-found', `no link '${id}' in vhost '${vhost}'`);
@@ -70,9 +70,9 @@ export function federationRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    control('DELETE', 'restart', 'restarts the links of an upstream; paused ones stay paused'),
-    control('POST', 'pause', 'pauses the links of an upstream'),
-    control('POST', 'resume', 'resumes the links of a paused upstream'),
+    control('DELETE', 'restart', 'Restarts the links of a federation upstream. Paused links remain paused.'),
+    control('POST', 'pause', 'Pauses the links of a federation upstream.'),
+    control('POST', 'resume', 'Resumes the links of a paused federation upstream.'),
   ];
 }
 

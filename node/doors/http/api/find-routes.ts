@@ -20,12 +20,12 @@ import { timeField } from './places.ts';
 const textBytesMax = 250;
 const replayedMax = 1000;
 const searchQuery = {
-  text: f.optional(f.about(f.text, 'a part of the payload')),
+  text: f.optional(f.about(f.text, 'Matches messages whose payload contains this string.')),
   key: f.optional(f.text),
-  header: f.optional(f.about(f.text, '`NAME` or `NAME=VALUE`')),
+  header: f.optional(f.about(f.text, 'Matches messages that have this header, written as `NAME` or `NAME=VALUE`.')),
   since: timeField,
   until: timeField,
-  cursor: f.optional(f.about(f.text, 'that of the step before')),
+  cursor: f.optional(f.about(f.text, 'The cursor from the previous response, to continue the search.')),
   ...extentFields(20),
   columns: listQuery.columns,
 };
@@ -41,7 +41,7 @@ const searching = (about: string) => ({
 const matchId = f.matching(/^\d{1,15}-\d{1,15}-\d{1,5}$/, 'must be the id of a match, such as "12-345-0"');
 const replayBody = f.exactObject({
   ids: f.list(matchId, 1, replayedMax, 'ids from a search'),
-  to: f.nullish(f.about(f.text, 'a queue for all of them')),
+  to: f.nullish(f.about(f.text, 'The destination queue for all messages. By default, each dead letter is sent back to its source queue.')),
 });
 
 /** Where a search begins. The order of the fields is that of a cursor. */
@@ -56,20 +56,20 @@ export function findRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue/find',
-      searching('one step of a [search](../guides/queues.md#find-a-message) in a queue or stream'),
+      searching('[Searches](../guides/queues.md#find-a-message) a queue or stream for messages. Each request searches one part and returns a cursor for the next request.'),
       (request, { vhost, queue }) => find(context, request, vhost, 'queue', queue),
     ),
     route(
       'GET',
       'topics/:vhost/:topic/find',
-      searching('one step of a search in all partitions of a topic'),
+      searching('Searches all partitions of a topic for records. Each request searches one part and returns a cursor for the next request.'),
       (request, { vhost, topic }) => find(context, request, vhost, 'topic', topic),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/replay',
       {
-        about: 'moves messages of a [search](../guides/queues.md#find-a-message) back to where they died',
+        about: 'Replays dead letters that a [search](../guides/queues.md#find-a-message) found, by sending them back to their source queues.',
         body: replayBody,
         answers: { 200: Replayed },
       },
@@ -120,9 +120,9 @@ const placeOf = ({ where }: Match) => ('uid' in where ? { id: idText(where) } : 
 
 function readContent({ text = '', key, header }: SearchQuery): Pick<Criteria, 'text' | 'key' | 'header'> {
   if (Buffer.byteLength(text) > textBytesMax)
-    throw badRequest(`text has more than ${textBytesMax} bytes: search for a part of it`);
+    throw badRequest(`text is longer than ${textBytesMax} bytes: search for a shorter string`);
   const [name = '', ...value] = header?.split('=') ?? [];
-  if (header && name === '') throw badRequest(`header is '${header}', and not NAME or NAME=VALUE`);
+  if (header && name === '') throw badRequest(`header is '${header}', but must be NAME or NAME=VALUE`);
   return {
     text: text ? Buffer.from(text) : null,
     key: key ? Buffer.from(key) : null,
@@ -135,7 +135,7 @@ function readTimes(query: SearchQuery): Pick<Criteria, 'since' | 'until'> {
     const text = query[name];
     if (!text) return null;
     const time = readTime(text, Date.now());
-    if (typeof time !== 'number') throw badRequest(`${name} is '${text}', and ${time ?? `not ${timesAllowed}`}`);
+    if (typeof time !== 'number') throw badRequest(`${name} is '${text}', ${time === null ? `but must be ${timesAllowed}` : `and ${time}`}`);
     return Math.max(0, time);
   });
   if (since !== null && until !== null && since >= until) throw badRequest('since must be earlier than until');
@@ -146,7 +146,7 @@ function readTimes(query: SearchQuery): Pick<Criteria, 'since' | 'until'> {
 function readCursor(cursor: string): Pick<Criteria, 'since' | 'until'> & { readonly from: Position } {
   const words = cursor.split('_');
   if (words.length !== fields.length + 2 || !words.every((word) => /^\d{0,15}$/.test(word)))
-    throw badRequest('cursor must be that of the step before, or left out for the first step');
+    throw badRequest('cursor must be the value from the previous response; omit it to start a new search');
   const from = { ...start };
   for (const [at, field] of fields.entries()) from[field] = Number(words[at]);
   const [since = null, until = null] = words.slice(-2).map((word) => (word === '' ? null : Number(word)));
@@ -168,17 +168,17 @@ async function replay(
   const ids = [...new Map(given.map(readId).map((id) => [idText(id), id])).values()];
   const { name } = context.queue(vhost, path);
   if (to !== null) context.queue(vhost, to);
-  if (to === name) throw badRequest(`the messages are in queue '${name}' already`);
+  if (to === name) throw badRequest(`the messages are already in queue '${name}'`);
   const targetOf = (message: StoredMessage) => {
     const target = to ?? originOf(message);
     return target !== null && context.admin.metadata.queue(vhost, target) !== undefined ? target : null;
   };
   const outcomes = await context.admin.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
   const reasons = {
-    'not ready': 'it is not ready in the queue: a consumer has it, or it has left',
-    'no target': 'it did not die in another queue that still exists: name a queue to move it to',
+    'not ready': 'a consumer has the message, or it is no longer in the queue',
+    'no target': 'the message was not dead-lettered from another queue that still exists: specify a destination queue',
     'not taken':
-      'a consumer has it or others of its ordered group, or it was delayed and very many such messages wait before it',
+      'a consumer has the message or another one from its ordered group, or the message was delayed and too many delayed messages are ahead of it',
   };
   return ok({
     moved: ids.filter((id) => outcomes.get(id) === 'moved').map(idText),

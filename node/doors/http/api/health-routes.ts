@@ -22,21 +22,21 @@ export function healthRoutes(context: Context): Route[] {
       : { status, body: { status: 'failed', reason, findings: statistics.own.findings() } };
   const withoutLeader = async (vhost: string | null, pattern: string) => {
     const queues = await queuesWithoutLeader(context, vhost, pattern);
-    const failed = answer(queues.length === 0 ? null : `${queues.length} queues have no leader`);
+    const failed = answer(queues.length === 0 ? null : `${queues.length} ${queues.length === 1 ? 'queue has' : 'queues have'} no leader`);
     return queues.length === 0 ? failed : { ...failed, body: { ...failed.body, queues } };
   };
   // The older checks report a failure only in the body, with status 200.
   const older = () => answer(inService(admin) ?? admin.alarm, 200);
   return [
-    route('GET', 'aliveness-test/:vhost', checking('200 if clients are served, else 503'), (_, { vhost }) => {
+    route('GET', 'aliveness-test/:vhost', checking('Returns 200 if the node is serving clients, and 503 otherwise.'), (_, { vhost }) => {
       context.admin.vhost(vhost);
       return answer(inService(admin));
     }),
-    route('GET', 'healthchecks/node', checking('`status` is `ok`, or `failed` with the reason'), older),
+    route('GET', 'healthchecks/node', checking("Checks this node's health. `status` is `ok`, or `failed` with a reason."), older),
     route(
       'GET',
       'healthchecks/node/:node',
-      checking('whether one node is `ok`, or has `failed`'),
+      checking('Checks the health of the given node. `status` is `ok` or `failed`.'),
       async (_, { node }) => {
         const status = admin.status();
         const { nodes, name: self } = statusByNode(status);
@@ -44,7 +44,7 @@ export function healthRoutes(context: Context): Route[] {
         if (found === undefined) throw new BrokerError('not-found', `no node '${node}'`);
         if (found.name === self) return older();
         const figures = figuresByNode(status, await statistics.figures()).get(found.node);
-        if (figures === undefined) return answer(`${found.name} does not answer`, 200);
+        if (figures === undefined) return answer(`${found.name} is not responding`, 200);
         const worst = figures.findings.find(({ severity }) => severity === 'critical');
         return worst === undefined
           ? ok({ status: 'ok' })
@@ -54,31 +54,31 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       'health/checks/:check',
-      checking('a health check of RabbitMQ by its name: 200, or 503 with the reason and the findings of the node'),
+      checking("Runs the RabbitMQ health check with this name. Returns 200, or 503 with the reason and the node's findings."),
       (_, { check }) => answer(checkHealth(context, [check])),
     ),
     route(
       'GET',
       'health/checks/:check/:about',
-      checking('a health check with an argument, such as a port or a protocol'),
+      checking('Runs a health check that takes an argument, such as a port or a protocol.'),
       (_, { check, about }) => answer(checkHealth(context, [check, about])),
     ),
     route(
       'GET',
       'health/checks/certificate-expiration/:within/:unit',
-      checking("503 if the node's TLS certificate expires within so many `days`, `weeks`, `months` or `years`"),
+      checking("Returns 503 if the node's TLS certificate expires within the given number of `days`, `weeks`, `months` or `years`."),
       (_, { within, unit }) => answer(untilExpiry(statistics.own.certificateEnds, within, unit)),
     ),
     route(
       'GET',
       `${leaderless}/all-vhosts/pattern/:pattern`,
-      checking('503 with a list if queues whose names match have no leader'),
+      checking('Returns 503 and a list of queues if any queue that matches the pattern has no leader.'),
       (_, { pattern }) => withoutLeader(null, pattern),
     ),
     route(
       'GET',
       `${leaderless}/vhost/:vhost/pattern/:pattern`,
-      checking('503 with a list if such queues of a virtual host have no leader'),
+      checking('Returns 503 and a list of queues if any queue in the virtual host that matches the pattern has no leader.'),
       (_, names) => withoutLeader(context.admin.vhost(names.vhost), names.pattern),
     ),
   ];

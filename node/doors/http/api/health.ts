@@ -33,11 +33,11 @@ export function checkHealth({ admin, statistics }: Context, [check = '', about]:
       return null;
     case 'below-node-connection-limit': {
       const { sockets_used: used, sockets_total: limit } = statistics.own.resources;
-      return used < limit ? null : `the node has ${used} connections, and takes ${limit}`;
+      return used < limit ? null : `the node has reached its connection limit (${used} of ${limit})`;
     }
     case 'reached-target-cluster-size': {
       const down = admin.status().nodes.filter(({ up }) => !up);
-      return down.length === 0 ? null : `not there: ${down.map(({ name }) => name).join(', ')}`;
+      return down.length === 0 ? null : `these nodes are down: ${down.map(({ name }) => name).join(', ')}`;
     }
     case 'port-listener':
       return isListening(statistics.own, 'port', Number(about)) ? null : `no listener on port ${about}`;
@@ -54,7 +54,7 @@ export function checkHealth({ admin, statistics }: Context, [check = '', about]:
 export function inService(admin: Administration): string | null {
   const { reasons } = healthOf('running', admin.status());
   if (reasons.length > 0) return reasons.join('; ');
-  return admin.isFresh ? null : 'the cluster has no majority of its nodes at the moment';
+  return admin.isFresh ? null : 'the cluster currently has no quorum';
 }
 
 /** Returns a problem if shards would lose their majority when this node stops now; else null. */
@@ -65,7 +65,7 @@ function quorumCritical(admin: Administration): string | null {
     const others = voters.filter((one) => one !== node && isUp(one)).length;
     return voters.length > 1 && voters.includes(node) && others < Math.floor(voters.length / 2) + 1;
   });
-  return critical.length === 0 ? null : `without this node ${critical.length} shards have no majority`;
+  return critical.length === 0 ? null : `stopping this node would leave ${critical.length} ${critical.length === 1 ? 'shard' : 'shards'} without a quorum`;
 }
 
 /** Other names of protocols that clients of RabbitMQ use. */
@@ -82,9 +82,9 @@ function isListening({ listeners }: NodeStatistics, field: 'port' | 'protocol', 
 /** `ends`: when the certificate expires, in milliseconds since 1970; null: there is none. */
 export function untilExpiry(ends: number | null, within: string, unit: string): string | null {
   const days = Number(within) * (unitDays[unit] ?? Number.NaN);
-  if (!(days >= 0)) throw badRequest(`'${within}/${unit}' is no time: 2/weeks, for example, is`);
+  if (!(days >= 0)) throw badRequest(`'${within}/${unit}' is not a valid period: use a number and a unit, such as 2/weeks`);
   if (ends === null || ends - Date.now() > days * dayMilliseconds) return null;
-  return `the certificate of this node is valid until ${new Date(ends).toISOString()}`;
+  return `this node's certificate is valid until ${new Date(ends).toISOString()}`;
 }
 
 /** Durable queues whose shard has no leader. `pattern`: a regular expression for names. `vhost` null: all. */

@@ -4,12 +4,12 @@ import { isInForce, type MetadataView, notYetInForce, rateLimits } from '../../.
 import * as f from '../../http-kit/fields.ts';
 import { badRequest } from '../../http-kit/values.ts';
 
-const limitValue = f.about(f.wholeNumber(), 'negative for none');
+const limitValue = f.about(f.wholeNumber(), 'The limit. A negative value means no limit.');
 export const limitBody = f.object({ value: limitValue });
 
 export function limitNamed<Name extends string>(known: readonly Name[], name: string): Name {
   const found = known.find((candidate) => candidate === name);
-  if (found === undefined) throw badRequest(`no limit is called '${name}'; there are ${known.join(', ')}`);
+  if (found === undefined) throw badRequest(`unknown limit '${name}': the valid limits are ${known.join(', ')}`);
   return found;
 }
 

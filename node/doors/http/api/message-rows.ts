@@ -10,7 +10,7 @@ import { propertiesAsJson } from './properties.ts';
 
 export const truncateField = f.about(
   f.numeric(f.number(0, Number.POSITIVE_INFINITY, 'must be a number of bytes')),
-  'bytes of each payload',
+  'The maximum number of bytes to return from each payload.',
 );
 
 /** How many messages a request wants, and how much of each payload. `usualCount`: if it does not say. */

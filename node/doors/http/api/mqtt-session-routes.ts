@@ -21,10 +21,10 @@ import type { Context } from './context.ts';
 import { queueKind } from './objects.ts';
 import { choose } from './queue-choice.ts';
 
-const onlyHelp = 'those whose queues are `not-empty`, `growing`, or have messages and `no-consumer`';
+const onlyHelp = 'Filters sessions by the state of their queue: `not-empty`, `growing`, or `no-consumer` (has messages but no consumer).';
 const sessionQuery = { ...listQuery, only: f.optional(f.about(f.text, onlyHelp)) };
 const sessionList = (about: string) => ({ ...listing(about, MqttSession), query: sessionQuery });
-const names = { client: 'its client id' };
+const names = { client: 'The MQTT client ID.' };
 
 export function mqttSessionRoutes(context: Context): Route[] {
   const { admin, options, queuePages, turns } = context;
@@ -49,17 +49,17 @@ export function mqttSessionRoutes(context: Context): Route[] {
     route(
       'GET',
       'mqtt-sessions',
-      sessionList('lasting sessions of [MQTT](../protocols/mqtt.md), named by client id'),
+      sessionList('Lists the persistent [MQTT](../protocols/mqtt.md) sessions. Each session is named after its client ID.'),
       (request) => listed(request, visibleVhosts(metadata.access, request.principal), ''),
     ),
-    route('GET', 'mqtt-sessions/:vhost', sessionList('lasting MQTT sessions of a virtual host'), (request, { vhost }) =>
+    route('GET', 'mqtt-sessions/:vhost', sessionList('Lists the persistent MQTT sessions in a virtual host.'), (request, { vhost }) =>
       listed(request, only(admin.vhost(vhost)), vhost),
     ),
     route(
       'GET',
       'mqtt-sessions/:vhost/:client',
       {
-        about: 'one MQTT session: a lasting one with its subscriptions, or a clean one',
+        about: 'Returns an MQTT session, either persistent or clean. A persistent session includes its subscriptions.',
         names,
         answers: { 200: MqttSession },
       },
@@ -74,12 +74,12 @@ export function mqttSessionRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'mqtt-sessions/:vhost/:client',
-      { about: 'ends a lasting MQTT session, with its messages and its connection', names, answers: whenDone },
+      { about: 'Deletes a persistent MQTT session and its messages, and closes its connection.', names, answers: whenDone },
       async (request, { vhost, client }) => {
         const queue = queueOf(vhost, client);
-        const hint = 'A clean session ends when its connection is closed';
+        const hint = 'To end a clean session, close its connection';
         if (queue === undefined)
-          throw new BrokerError('not-found', `no lasting MQTT session '${client}' in vhost '${vhost}'. ${hint}`);
+          throw new BrokerError('not-found', `no persistent MQTT session '${client}' in vhost '${vhost}'. ${hint}`);
         await admin.as(request, vhost, (user) =>
           user.ask((channel, reply) => channel.deleteQueue(queue.name, false, false, reply)),
         );

@@ -11,14 +11,14 @@ type JsonOf = (schema: Schema) => JsonSchema;
 const json = 'application/json';
 const bytes = { type: 'string', format: 'binary' };
 const statusWords: Readonly<Record<string, string>> = {
-  201: 'created',
-  202: 'begun',
-  503: 'not healthy',
-  default: 'what is wrong',
+  201: 'The object was created.',
+  202: 'The operation has started.',
+  503: 'The health check failed.',
+  default: 'The request failed.',
 };
 const usualNames: Readonly<Record<string, string>> = {
-  vhost: 'the virtual host, percent-encoded: `/` is `%2F`',
-  exchange: '`amq.default` is the default exchange',
+  vhost: 'The virtual host, percent-encoded. Write `/` as `%2F`.',
+  exchange: 'The exchange name. Use `amq.default` for the default exchange.',
 };
 
 export function openApiOf(all: readonly DescribedRoute[], version: string) {
@@ -73,10 +73,10 @@ function operationOf({ method, path, description, access: { who } }: DescribedRo
   const words = path.replace(/^\/(api\/)?/, '').split('/');
   const needs = who === 'user' ? 'permissions in the virtual host' : `the tag \`${who}\``;
   const others = description.otherForms?.parameters.map((name) => `\`${name}\``).join(', ');
-  const also = others === undefined ? '' : ` The query also takes ${others}; the answer then has another form.`;
+  const also = others === undefined ? '' : ` Also accepts the query parameters ${others}, which change the format of the response.`;
   return {
     summary: withoutLinks(description.about),
-    ...(who === 'anybody' ? { security: [] } : { description: `Needs ${needs}.${also}` }),
+    ...(who === 'anybody' ? { security: [] } : { description: `Requires ${needs}.${also}` }),
     operationId: [method.toLowerCase(), ...(path.startsWith('/api/') ? [] : ['port']), ...words]
       .join('-')
       .replace(/[^\w-]/g, ''),
@@ -124,7 +124,7 @@ function responsesOf({ answers, otherType, answerHeaders = {} }: RouteDescriptio
       ...(status === '200' && otherType !== undefined ? { [otherType]: { schema: bytes } } : {}),
     };
     return {
-      description: statusWords[status] ?? 'done',
+      description: statusWords[status] ?? 'The request succeeded.',
       ...(status.startsWith('2') && headers.length > 0 ? { headers: Object.fromEntries(headers) } : {}),
       ...(Object.keys(content).length === 0 ? {} : { content }),
     };

@@ -5,7 +5,7 @@ import * as f from '../../http-kit/fields.ts';
 import { badRequest } from '../../http-kit/values.ts';
 
 /** A parameter for `readTime`. */
-export const timeField = f.optional(f.about(f.text, 'a time in ISO 8601, or an age such as `2h`'));
+export const timeField = f.optional(f.about(f.text, 'A time in ISO 8601 format, or an age such as `2h`.'));
 
 export type Place = number | { readonly time: number };
 
@@ -14,19 +14,19 @@ export function readPlace(text: string, what: string, words: string): Place {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   const time = readTime(text, Date.now());
   if (typeof time === 'number') return { time };
-  throw badRequest(`${what}, and ${time ?? `not ${words}, an offset, ${timesAllowed}`}`);
+  throw badRequest(`${what}, ${time === null ? `but must be ${words}, an offset, ${timesAllowed}` : `and ${time}`}`);
 }
 
 /** Says how to write the time that a number may stand for, as Kafka's tools print it or as a day such as 20300131. Null: it looks like none. */
 export function timeHint(offset: number): string | null {
   const time = epochOf(offset);
-  if (time !== null) return `If it is the time ${new Date(time).toISOString()}, write that, or @${offset}`;
+  if (time !== null) return `If you meant the time ${new Date(time).toISOString()}, write it in that form or as @${offset}`;
   const day = /^(20\d\d)(\d\d)(\d\d)$/.exec(`${offset}`)?.slice(1).join('-');
-  return day !== undefined && typeof readTime(day, 0) === 'number' ? `If it is the day ${day}, write that` : null;
+  return day !== undefined && typeof readTime(day, 0) === 'number' ? `If you meant the date ${day}, write it in that form` : null;
 }
 
 /** Throws for an offset beyond `end` that looks like a time. Taken for an offset, it would skip all records. */
 export function checkOffset(offset: number, end: number, what: string): void {
   const hint = offset > end ? timeHint(offset) : null;
-  if (hint !== null) throw badRequest(`${what}, and no record has such an offset. ${hint}`);
+  if (hint !== null) throw badRequest(`${what}, but no record has that offset. ${hint}`);
 }

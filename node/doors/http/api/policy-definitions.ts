@@ -70,7 +70,7 @@ export function definitionProblem(
   const entries = Object.entries(definition);
   if (entries.length === 0) return 'it is empty: a policy needs at least one setting';
   for (const [name, value] of entries) {
-    if (!Object.hasOwn(known, name)) return `'${name}' is no setting; there are ${Object.keys(known).join(', ')}`;
+    if (!Object.hasOwn(known, name)) return `unknown setting '${name}'; the valid settings are ${Object.keys(known).join(', ')}`;
     const rule = known[name] ?? null;
     if (rule !== null && !allows(rule, value)) return `${name} must be ${rule.allowed}`;
   }
@@ -87,7 +87,7 @@ export function queueKindProblem({
   if (queueKey !== undefined && (applyTo === 'streams' || streamKey !== undefined))
     return `policy '${name}' cannot apply to streams, because only queues support '${queueKey}'. Use one policy for queues and another for streams`;
   if ((applyTo === 'classic_queues' || applyTo === 'quorum_queues') && streamKey !== undefined)
-    return `policy '${name}' cannot apply to queues, because only streams support '${streamKey}'. Remove that key${streamKey === 'max-age' ? ", and expire messages by 'message-ttl'" : ''}`;
+    return `policy '${name}' cannot apply to queues, because only streams support '${streamKey}'. Remove that key${streamKey === 'max-age' ? ", and use 'message-ttl' to expire messages" : ''}`;
   return null;
 }
 
@@ -103,10 +103,10 @@ export function checkFederation(
   const [value, field] = [definition[name], `${what}.${name}`];
   if (!isInForce('remoteBridges', metadata.machineVersion))
     throw new Unsupported(notYetInForce('remoteBridges', field, metadata));
-  if (second !== undefined) throw badRequest(`${field} and ${second} exclude each other: leave one out`);
-  if (typeof value !== 'string') throw badRequest(`${field} must be text`);
+  if (second !== undefined) throw badRequest(`${field} and ${second} cannot be used together: remove one of them`);
+  if (typeof value !== 'string') throw badRequest(`${field} must be a string`);
   if (name === 'federation-upstream-pattern') patternText(value, field, limits);
-  else if (shortText(value, field) === '') throw badRequest(`${field} is empty: give a name`);
+  else if (shortText(value, field) === '') throw badRequest(`${field} is empty: specify a name`);
 }
 
 /** Rules know values that JSON does not have, such as 64-bit integers: an object that looks like one is refused. */

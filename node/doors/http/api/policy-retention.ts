@@ -68,8 +68,8 @@ export async function fallbackProblem(
     // `warren topics change` cannot reach a plain stream that a partitioned topic of the same name hides.
     const advice =
       topics.find(vhost, name)?.id === id
-        ? `Give topic '${name}' in vhost '${vhost}' the setting that you want first (warren topics change)`
-        : `Give it a policy of its own in vhost '${vhost}' first (warren policies set)`;
+        ? `First set the retention that you want on topic '${name}' in vhost '${vhost}' (warren topics change)`
+        : `First create a separate policy for the stream in vhost '${vhost}' (warren policies set)`;
     return `stream '${stream.name}' would fall back from policy '${before.name}' to ${limit}, which can delete records. ${advice}`;
   }
   return null;

@@ -40,7 +40,7 @@ export const policyBody = f.object({
 });
 const parameterBody = f.object({ value: f.anything });
 export const secretsQuery = {
-  secrets: f.about(f.queryFlag, 'for administrators: with the secrets of pushes, shovels and upstreams'),
+  secrets: f.about(f.queryFlag, 'If true, includes the secrets of pushes, shovels and upstreams. Only administrators can use this option.'),
 };
 
 /** Parameters of RabbitMQ that have routes of their own here. */
@@ -56,7 +56,7 @@ export function parameterProblem(component: string): string | null {
   if (/^(shovel.|federation)/.test(component))
     return `Warren has no component ${component}: use shovel, ${upstreamComponent} or ${upstreamSetComponent}`;
   const path = ownRoutes.get(component);
-  return path === undefined ? null : `${component} is no parameter here: use /api/${path}`;
+  return path === undefined ? null : `${component} is not a parameter in Warren: use /api/${path}`;
 }
 
 export const describePolicy = ({ vhost, name, pattern, applyTo, definition, priority }: PolicyRecord): Policy => ({
@@ -110,21 +110,21 @@ function routesOf(
     return found;
   };
   return [
-    route('GET', path, listing(`all ${what}`, Policy), async ({ query, principal }) => {
+    route('GET', path, listing(`Lists all ${what}.`, Policy), async ({ query, principal }) => {
       const isVisible = visibleVhosts(metadata.access, principal);
       const visible = [...metadata.policies.policies(isOperator)].filter(({ vhost }) => isVisible(vhost));
       return ok(await list(visible, kind, query, options, turns));
     }),
-    route('GET', `${path}/:vhost`, listing(`${what} of a virtual host`, Policy), async ({ query }, { vhost }) =>
+    route('GET', `${path}/:vhost`, listing(`Lists the ${what} in a virtual host.`, Policy), async ({ query }, { vhost }) =>
       ok(await list(metadata.policies.policies(isOperator, context.admin.vhost(vhost)), kind, query, options, turns)),
     ),
-    route('GET', `${path}/:vhost/:policy`, { about: `one of the ${what}`, answers: { 200: Policy } }, (_, names) =>
+    route('GET', `${path}/:vhost/:policy`, { about: `Returns ${isOperator ? 'an operator' : 'a'} policy.`, answers: { 200: Policy } }, (_, names) =>
       ok(describePolicy(policy(names.vhost, names.policy))),
     ),
     route(
       'PUT',
       `${path}/:vhost/:policy`,
-      { about: `sets one of the ${what}`, body: policyBody, bodyName: 'policy', answers: whenSet },
+      { about: `Creates or replaces ${isOperator ? 'an operator' : 'a'} policy.`, body: policyBody, bodyName: 'policy', answers: whenSet },
       async (request, names) => {
         const vhost = context.admin.vhost(names.vhost);
         const name = shortText(names.policy, 'policy');
@@ -142,7 +142,7 @@ function routesOf(
     route(
       'DELETE',
       `${path}/:vhost/:policy`,
-      { about: `deletes one of the ${what}`, answers: whenDone },
+      { about: `Deletes ${isOperator ? 'an operator' : 'a'} policy.`, answers: whenDone },
       async (request, names) => {
         const { vhost, name } = policy(names.vhost, names.policy);
         const command = { kind: 'clearPolicy', vhost, name, isOperator } as const;
@@ -201,33 +201,33 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'GET',
       'parameters',
-      { about: 'parameters of all virtual hosts', answers: { 200: arrayOf(Parameter) } },
+      { about: 'Lists the parameters in all virtual hosts.', answers: { 200: arrayOf(Parameter) } },
       (request) => ok(visible(request)),
     ),
     route(
       'GET',
       'parameters/:component',
-      { about: 'parameters of a component', answers: { 200: arrayOf(Parameter) } },
+      { about: "Lists a component's parameters.", answers: { 200: arrayOf(Parameter) } },
       (request, { component }) => ok(visible(request).filter((one) => one.component === component)),
     ),
     route(
       'GET',
       'parameters/:component/:vhost',
-      { about: 'parameters of a component in a virtual host', answers: { 200: arrayOf(Parameter) } },
+      { about: "Lists a component's parameters in a virtual host.", answers: { 200: arrayOf(Parameter) } },
       ({ principal }, { component, vhost }) =>
         ok(ofVhost(principal, context.admin.vhost(vhost)).filter((one) => one.component === component)),
     ),
     route(
       'GET',
       'parameters/:component/:vhost/:name',
-      { about: 'one parameter', query: secretsQuery, answers: { 200: Parameter } },
+      { about: 'Returns a parameter.', query: secretsQuery, answers: { 200: Parameter } },
       (request, { component, vhost, name }) => {
         const found = parameter(context.admin.vhost(vhost), component, name);
         if (!context.bridges.isVisible(request.principal, found))
           throw new BrokerError('not-found', `no parameter '${name}'`);
         const hasSecrets = request.query.secrets && isBridgeComponent(component);
         if (hasSecrets && !hasTag(request.principal, 'administrator'))
-          throw new BrokerError('not-authorised', `only an administrator sees the secrets of a ${component}`);
+          throw new BrokerError('not-authorised', `only an administrator can view the secrets of a ${component}`);
         if (hasSecrets)
           context.admin.changes.note(request, { event: 'showSecrets', vhost, object: name, result: 'ok' });
         return ok(describeParameter(found, hasSecrets));
@@ -238,7 +238,7 @@ function parameterRoutes(context: Context): Route[] {
       'parameters/:component/:vhost/:name',
       {
         about:
-          'sets a parameter; the component `push` defines a [push](../guides/pushes.md), `shovel` a [shovel](../guides/shovels.md), and `federation-upstream` an [upstream](../guides/federation.md)',
+          'Sets a parameter. Use the component `push` to define a [push](../guides/pushes.md), `shovel` for a [shovel](../guides/shovels.md), and `federation-upstream` for a [federation upstream](../guides/federation.md).',
         body: parameterBody,
         answers: whenSet,
       },
@@ -247,7 +247,7 @@ function parameterRoutes(context: Context): Route[] {
         const problem = parameterProblem(component);
         if (problem !== null) throw badRequest(problem);
         if (component === subscriptionComponent)
-          throw badRequest(`${component} parameters cannot be set directly: use the Subscribe operation of SNS`);
+          throw badRequest(`${component} parameters cannot be set directly: use the SNS Subscribe operation`);
         const isNew = find(vhost, component, name) === undefined;
         const given = await readValue(request);
         const value =
@@ -265,7 +265,7 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'parameters/:component/:vhost/:name',
-      { about: 'deletes a parameter', answers: whenDone },
+      { about: 'Deletes a parameter.', answers: whenDone },
       async (request, { component, vhost, name }) => {
         const { vhost: of } = parameter(context.admin.vhost(vhost), component, name);
         const isOfTopic = component === settingsComponent && metadata.topics.find(vhost, name) !== undefined;
@@ -278,7 +278,7 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'GET',
       'global-parameters',
-      { about: 'global parameters', answers: { 200: arrayOf(GlobalParameter) } },
+      { about: 'Lists the global parameters.', answers: { 200: arrayOf(GlobalParameter) } },
       () => {
         const given = [...metadata.parameters.parameters(null)]
           .filter(({ name }) => !isInternal(name))
@@ -289,7 +289,7 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'GET',
       'global-parameters/:name',
-      { about: 'one global parameter', answers: { 200: GlobalParameter } },
+      { about: 'Returns a global parameter.', answers: { 200: GlobalParameter } },
       (_, { name }) => {
         checkGlobalName(name);
         const own = ownParameters().find((one) => one.name === name);
@@ -299,7 +299,7 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'PUT',
       'global-parameters/:name',
-      { about: 'sets a global parameter', body: parameterBody, answers: whenSet },
+      { about: 'Sets a global parameter.', body: parameterBody, answers: whenSet },
       async (request, { name }) => {
         checkGlobalName(name);
         const problem = vhostMappingProblem(name);
@@ -313,7 +313,7 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'global-parameters/:name',
-      { about: 'deletes a global parameter', answers: whenDone },
+      { about: 'Deletes a global parameter.', answers: whenDone },
       async (request, { name }) => {
         // Deleting a signing key revokes it.
         if (!name.startsWith(snsKeyPrefix)) checkGlobalName(name);

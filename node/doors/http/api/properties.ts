@@ -55,7 +55,7 @@ export function checkHeaders({ headers = {} }: MessageProperties, valuesMax: num
   if (countValues(Object.values(headers)) > valuesMax)
     throw new BrokerError(
       'content-too-large',
-      `the headers of a message have more than ${valuesMax} values (http.headers.values.max): put the data into its payload`,
+      `the message headers have more than ${valuesMax} values (http.headers.values.max): put the data in the payload instead`,
     );
 }
 

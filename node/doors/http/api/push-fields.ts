@@ -22,19 +22,19 @@ export const pushBounds = {
 } as const;
 
 const seconds = (max: number) => f.optional(f.number(0.001, max, `must be a number of seconds from 0.001 to ${max}`));
-const keyForm = 'must be whsec_ and 24 to 64 bytes in base64, as from: echo whsec_$(openssl rand -base64 32)';
+const keyForm = 'must be whsec_ followed by 24 to 64 bytes in base64; to generate a key, run: echo whsec_$(openssl rand -base64 32)';
 const fields = {
   queue: f.shortText,
-  topic: f.optional(f.matching(/^[\w-]{1,255}$/, 'must name a topic of SNS that is not FIFO')),
-  attributes: f.optional(f.nonEmpty('must be a text with the attributes of a subscription, as JSON')),
+  topic: f.optional(f.matching(/^[\w-]{1,255}$/, 'must be the name of a standard (not FIFO) SNS topic')),
+  attributes: f.optional(f.nonEmpty('must be a string that contains the subscription attributes as JSON')),
   pending: f.optional(f.boolean),
-  url: f.nonEmpty('must be an address such as https://example.com/hook'),
+  url: f.nonEmpty('must be a URL such as https://example.com/hook'),
   user: f.shortText,
   format: f.optional(f.oneOf('plain', 'lambda', 'sns')),
   concurrency: f.optional(f.wholeNumber(1, pushBounds.concurrency)),
   batch: f.optional(f.wholeNumber(1, pushBounds.batch)),
   timeout: seconds(pushBounds.timeoutSeconds),
-  rate: f.optional(f.number(0.001, Number.MAX_VALUE, 'must be a number of requests a second from 0.001')),
+  rate: f.optional(f.number(0.001, Number.MAX_VALUE, 'must be a number of requests per second, at least 0.001')),
   'retry-min': seconds(pushBounds.retrySeconds),
   'retry-max': seconds(pushBounds.retrySeconds),
   headers: f.optional(f.anyObject),
@@ -57,7 +57,7 @@ const ownHeaders =
 export function readPushFields(value: Description, what: string): PushDefinition {
   const unknown = Object.keys(value).find((name) => !Object.hasOwn(fields, name));
   const meant = unknown === undefined ? null : nearest(unknown.toLowerCase(), Object.keys(fields));
-  if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: is ${meant} meant?`);
+  if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: did you mean ${meant}?`);
   const given = value.topic === undefined ? value : { format: 'sns', queue: ownQueueOf(''), ...value };
   const definition = f.check(schema, given, what) as PushDefinition;
   const problem =
@@ -71,25 +71,25 @@ export function readPushFields(value: Description, what: string): PushDefinition
 
 function urlProblem(text: string): string | null {
   if (Buffer.byteLength(text) > pushBounds.urlBytes) return `url is longer than ${pushBounds.urlBytes} bytes`;
-  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) return 'url must be an address with http:// or https://';
+  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) return 'url must be a valid URL that starts with http:// or https://';
   if (/[\s\p{Cc}#]/u.test(text)) return 'url has a space, a control character or #: percent-encode it';
   const { username, password, hostname } = new URL(text);
   if (hostname.length > 253) return 'url has a host name of more than 253 characters';
-  return username + password === '' ? null : 'url must have no user and password: set the header authorization';
+  return username + password === '' ? null : 'url must not contain a user or password: set the authorization header instead';
 }
 
 function headersProblem({ headers = {}, 'aws-region': region }: PushDefinition): string | null {
   if (Buffer.byteLength(JSON.stringify(headers)) > pushBounds.headersBytes)
-    return `headers take more than ${pushBounds.headersBytes} bytes`;
+    return `headers exceed ${pushBounds.headersBytes} bytes`;
   const seen = new Set<string>();
   for (const [given, value] of Object.entries(headers)) {
     // A wrong name may be a whole line, with its secret.
     if (!/^[\w!#$%&'*+.^`|~-]+$/.test(given)) return 'headers has an invalid name: use letters, digits and hyphens';
     const name = given.toLowerCase();
-    if (ownHeaders.test(name)) return `headers.${given} belongs to Warren or to HTTP: leave it out`;
+    if (ownHeaders.test(name)) return `headers.${given} is reserved by Warren or HTTP: remove it`;
     if (region !== undefined && (name === 'authorization' || name === 'x-amz-date'))
-      return `headers.${given} belongs to the signature for AWS: leave it out`;
-    if (seen.has(name)) return `headers.${given} is given twice: join the values by a comma`;
+      return `headers.${given} is reserved for the AWS signature: remove it`;
+    if (seen.has(name)) return `headers.${given} is given twice: join the values with a comma`;
     if (typeof value !== 'string' || !/^[\t -~]*$/.test(value))
       return `headers.${given} must be one line of ASCII text`;
     seen.add(name);
@@ -105,14 +105,14 @@ function topicProblem(definition: PushDefinition): string | null {
     const field = (['attributes', 'pending'] as const).find((one) => definition[one] !== undefined);
     return field === undefined && format !== 'sns'
       ? null
-      : `${field ?? 'format sns'} needs a topic of SNS: name one, or leave it out`;
+      : `${field ?? 'format sns'} requires an SNS topic: set topic, or remove this field`;
   }
-  if (!isBridgeQueue(queue)) return 'queue: the push of a topic makes its own; leave it out';
-  if (format !== 'sns') return 'format of a topic is sns: for another one, subscribe a queue and push that';
-  if (definition.offset !== undefined) return 'offset is only for streams: leave it out';
+  if (!isBridgeQueue(queue)) return 'queue: a push for an SNS topic creates its own queue; remove this field';
+  if (format !== 'sns') return 'format must be sns for an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
+  if (definition.offset !== undefined) return 'offset applies only to streams: remove it';
   const parsed = parseJson(attributes);
   if (!isObject(parsed) || Object.values(parsed).some((one) => typeof one !== 'string'))
-    return 'attributes must be JSON of an object with texts';
+    return 'attributes must be a JSON object whose values are strings';
   try {
     checkAttributes(attributesIn(parsed));
     return null;
@@ -126,17 +126,17 @@ function combinationProblem(definition: PushDefinition): string | null {
   const { queue, format, offset, 'retry-min': min, 'retry-max': max } = termsOf(definition);
   for (const field of ['queue', 'dead-letter-queue'] as const) {
     const name = definition[field];
-    if (name === '') return `${field} is empty: name a queue`;
-    if (name !== undefined && isHidden({ name })) return `${field}: '${name}' is Warren's own; name another one`;
+    if (name === '') return `${field} is empty: specify a queue`;
+    if (name !== undefined && isHidden({ name })) return `${field}: '${name}' is an internal queue; choose another queue`;
   }
-  if (definition['dead-letter-queue'] === queue) return 'dead-letter-queue is the source itself: name another queue';
+  if (definition['dead-letter-queue'] === queue) return 'dead-letter-queue is the same as the source: choose another queue';
   if (offset !== 'first' && offset !== 'next' && !(Number.isSafeInteger(offset) && offset >= 0))
-    return 'offset must be first, next or a whole number from 0';
-  if (definition['retry-min'] !== undefined && min > max) return `retry-min is above retry-max (${max}): raise that`;
+    return 'offset must be first, next or a whole number of 0 or more';
+  if (definition['retry-min'] !== undefined && min > max) return `retry-min is greater than retry-max (${max}): raise retry-max`;
   const missing = awsFields.filter((field) => definition[field] === undefined);
   if (missing.length % awsFields.length > 0)
-    return `${missing[0]} is missing: a signature for AWS takes ${f.inWords(awsFields, 'and')}`;
+    return `${missing[0]} is missing: an AWS signature requires ${f.inWords(awsFields, 'and')}`;
   if (format !== 'lambda' && (definition.batch ?? 1) > 1)
-    return `batch needs the format lambda: ${format} sends one message in a request, so unset it`;
+    return `batch requires the format lambda, because ${format} sends one message per request: remove batch`;
   return null;
 }

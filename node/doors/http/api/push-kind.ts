@@ -31,7 +31,7 @@ export const pushKind = (admin: Administration, refusalOf: UrlRefusal): BridgeKi
   userIn: ({ user }) => user,
   read(value, what, kept) {
     if (value.topic !== undefined && !isInForce('notifications', admin.metadata.machineVersion))
-      throw new Unsupported(notYetInForce('notifications', 'the push of a topic', admin.metadata));
+      throw new Unsupported(notYetInForce('notifications', 'a push for an SNS topic', admin.metadata));
     return readPushFields(restoreSecrets(value, kept, what), what);
   },
   complete(_name, definition, earlier) {
@@ -65,7 +65,7 @@ export function partitionsMisfit(
   const streams = metadata.topics.find(vhost, name)?.partitions.map(({ stream }) => stream.name);
   if (streams === undefined) return null;
   const named = streams.length > 3 ? `${streams[0]} to ${streams.at(-1)}` : streams.join(', ');
-  return `'${name}' is a topic in partitions; add one ${component} for each of its streams, ${named}`;
+  return `'${name}' is a partitioned topic; add one ${component} for each of its streams: ${named}`;
 }
 
 function topicMisfit(
@@ -88,7 +88,7 @@ function topicMisfit(
   );
   return queues.length + awaited.length < queuesMax
     ? null
-    : `topic: the push needs a queue, and the vhost may have ${queuesMax}; raise its max-queues`;
+    : `topic: the push needs its own queue, but the vhost has reached its queue limit of ${queuesMax}; raise max-queues`;
 }
 
 function queueMisfit(
@@ -99,14 +99,14 @@ function queueMisfit(
 ): string | null {
   const { queue, user: name, 'dead-letter-queue': deadLetters } = definition;
   const rights = new Rights(() => metadata.access, user, vhost);
-  if (!rights.has('read', 'queue', queue)) return `user: '${name}' needs the permission to read '${queue}'`;
+  if (!rights.has('read', 'queue', queue)) return `user: '${name}' needs read permission on '${queue}'`;
   const problem = sourceMisfit(metadata, vhost, definition);
   if (problem !== null) return problem;
   if (deadLetters !== undefined && !rights.has('write', 'exchange', ''))
-    return `user: '${name}' needs the permission to write to 'amq.default', for the dead-letter-queue`;
+    return `user: '${name}' needs write permission on 'amq.default' to publish to the dead-letter-queue`;
   const target = metadata.queue(vhost, deadLetters ?? '');
   if (target !== undefined && isStream(metadata, target.shard))
-    return `dead-letter-queue: '${deadLetters}' is a stream; name a queue`;
+    return `dead-letter-queue: '${deadLetters}' is a stream; specify a queue`;
   if (deadLetters !== undefined && target === undefined)
     return `dead-letter-queue: there is no queue '${deadLetters}' in vhost '${vhost}'; declare it first`;
   return null;
@@ -120,12 +120,12 @@ function sourceMisfit(metadata: MetadataView, vhost: string, definition: PushDef
     return `queue: ${partitionsMisfit(metadata, { vhost, name }, 'push') ?? missing}`;
   }
   if (isStream(metadata, queue.shard))
-    return concurrency > 1 ? 'concurrency: a stream is pushed in order, one request at a time; leave it out' : null;
-  if (queue.exclusive !== null) return `queue: '${name}' is exclusive to a connection; name another one`;
+    return concurrency > 1 ? 'concurrency: a stream is pushed in order, one request at a time; remove this field' : null;
+  if (queue.exclusive !== null) return `queue: '${name}' is exclusive to a connection; choose another queue`;
   if ((metadata.effectiveArguments(queue.uid) ?? queue.arguments)['x-single-active-consumer'] === true)
-    return `queue: '${name}' has a single active consumer; use a queue without that, and concurrency 1`;
+    return `queue: '${name}' uses single active consumer; use a queue without that option, and set concurrency to 1`;
   const field = (['offset', 'tries', 'dead-letter-queue'] as const).find((one) => definition[one] !== undefined);
   if (field === undefined) return null;
-  const instead = field === 'offset' ? 'leave it out' : 'give it a delivery-limit and a dead-letter-exchange';
-  return `${field} is only for streams, and '${name}' is a queue: ${instead}`;
+  const instead = field === 'offset' ? 'remove this field' : 'set a delivery-limit and a dead-letter-exchange on the queue instead';
+  return `${field} applies only to streams, but '${name}' is a queue: ${instead}`;
 }

@@ -37,11 +37,11 @@ export function restoreSecrets(value: Description, stored: PushDefinition | stri
   const restore: Replace = (secret, field, find) => {
     if (secret !== hidden) return secret;
     const refuse = (why: string): never => {
-      throw new Unsupported(`${what}.${field} is ${hidden}, but ${why}: give the secret itself`);
+      throw new Unsupported(`${what}.${field} is the placeholder ${hidden}, but ${why}: enter the actual secret`);
     };
     if (typeof stored === 'string') return refuse(stored);
     // Otherwise the author could have the secrets sent to any server.
-    if (url !== stored.url && url !== withoutQuery(stored.url)) return refuse('the address has changed');
+    if (url !== stored.url && url !== withoutQuery(stored.url)) return refuse('the URL has changed');
     return find(stored) ?? refuse('the push has no such secret');
   };
   const hasHiddenPart = typeof url === 'string' && url.includes(hidden);

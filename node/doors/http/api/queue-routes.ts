@@ -37,7 +37,7 @@ const getBody = f.object({
 const lookQuery = { ...extentFields(20), ...streamQuery };
 
 const onlyHelp =
-  'those that are `growing`, `no-consumer`, `not-empty`, `unavailable`, a `stream`, or a `queue` and no stream; `queue,unavailable` takes those that are both';
+  'Filters the list by `growing`, `no-consumer`, `not-empty`, `unavailable`, `stream`, or `queue` (not a stream). Separate filters with commas to require all of them, as in `queue,unavailable`.';
 const queueList = (about: string) => ({
   ...listing(about, Queue),
   query: { ...listQuery, only: f.optional(f.about(f.text, onlyHelp)) },
@@ -52,14 +52,14 @@ export function queueRoutes(context: Context): Route[] {
   const { metadata } = admin;
   const { groups } = admin;
   return [
-    route('GET', 'queues', queueList('all queues'), async ({ query, principal }) => {
+    route('GET', 'queues', queueList('Lists all queues.'), async ({ query, principal }) => {
       const only = query.only ?? null;
       const queues = await choose(context, visibleOf(metadata.queues(), metadata.access, principal), only);
       const viewer = seesAll(principal) ? '' : `user ${identityOf(principal)} ${metadata.access.version}`;
       const pages = queuePages.of(`${only ?? ''} ${viewer}`);
       return ok(await list(queues, queueKind(admin, statistics), query, options, turns, pages));
     }),
-    route('GET', 'queues/:vhost', queueList('queues of a virtual host'), async ({ query }, { vhost }) => {
+    route('GET', 'queues/:vhost', queueList('Lists the queues in a virtual host.'), async ({ query }, { vhost }) => {
       const only = query.only ?? null;
       const queues = await choose(context, inVhost(metadata.queues(), context.admin.vhost(vhost)), only);
       const pages = queuePages.of(`${only ?? ''} vhost ${vhost}`);
@@ -68,7 +68,7 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue',
-      { about: 'one queue', query: rangeQuery, answers: { 200: Queue } },
+      { about: 'Returns a queue.', query: rangeQuery, answers: { 200: Queue } },
       async ({ query }, names) => {
         const queue = context.queue(names.vhost, names.queue);
         const [[described], balance] = await Promise.all([
@@ -102,7 +102,7 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'PUT',
       'queues/:vhost/:queue',
-      { about: 'declares a queue', body: queueBody, bodyName: 'queue', answers: whenSet },
+      { about: 'Declares a queue.', body: queueBody, bodyName: 'queue', answers: whenSet },
       async (request, { vhost, queue }) => {
         const wanted = readQueue(queue, await request.body(), 'queue.');
         const isNew = metadata.queue(vhost, wanted.name) === undefined;
@@ -115,7 +115,7 @@ export function queueRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'queues/:vhost/:queue',
-      { about: 'deletes a queue', query: { 'if-empty': f.queryFlag, 'if-unused': f.queryFlag }, answers: whenDone },
+      { about: 'Deletes a queue.', query: { 'if-empty': f.queryFlag, 'if-unused': f.queryFlag }, answers: whenDone },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
         const { 'if-unused': ifUnused, 'if-empty': ifEmpty } = request.query;
@@ -129,9 +129,9 @@ export function queueRoutes(context: Context): Route[] {
       'DELETE',
       'queues/:vhost/:queue/contents',
       {
-        about: 'deletes the ready messages of a queue',
+        about: 'Purges a queue by deleting its ready messages.',
         answers: whenDone,
-        answerHeaders: { 'x-purged-messages': 'how many' },
+        answerHeaders: { 'x-purged-messages': 'The number of messages that were deleted.' },
       },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
@@ -145,17 +145,17 @@ export function queueRoutes(context: Context): Route[] {
       'GET',
       'queues/:vhost/:queue/messages',
       {
-        about: 'the first ready messages, which stay as they are, or [records of a stream](../guides/streams.md#http)',
+        about: 'Returns the first ready messages in a queue without changing them, or [reads records from a stream](../guides/streams.md#http).',
         query: lookQuery,
         answers: { 200: arrayOf(Message) },
-        answerHeaders: { 'x-next-offset': 'where to continue in a stream' },
+        answerHeaders: { 'x-next-offset': 'For a stream, the offset at which to continue reading.' },
       },
       (request, { vhost, queue }) => look(context, request, vhost, queue),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/get',
-      { about: 'takes messages', body: getBody, answers: { 200: arrayOf(Message) } },
+      { about: 'Gets messages from a queue.', body: getBody, answers: { 200: arrayOf(Message) } },
       (request, { vhost, queue }) => get(context, request, vhost, queue),
     ),
   ];
@@ -183,7 +183,7 @@ async function look(context: Context, request: ApiRequest<f.Values<typeof lookQu
   if (isStream(context.admin.metadata, queue.shard)) return readStream(context, request, queue, extent);
   const { name } = queue;
   if (request.query.offset !== undefined)
-    throw badRequest(`queue '${name}' is no stream, so its messages have no offsets`);
+    throw badRequest(`queue '${name}' is not a stream, so its messages have no offsets`);
   const found = await context.admin.as(request, vhost, (client) =>
     client.ask<readonly Peeked[]>((channel, reply) => channel.peekQueue(name, extent.count, bodyBytesMax, reply)),
   );

@@ -57,7 +57,7 @@ export class SchemaRegistry {
   /** Rejects with a `BrokerError`. */
   async fetchSchema(id: number): Promise<RecordSchema> {
     if (this.#fetches >= fetchesMax)
-      throw new BrokerError('too-many-requests', `${fetchesMax} requests wait for the schema registry already`);
+      throw new BrokerError('too-many-requests', `${fetchesMax} requests are already waiting for the schema registry`);
     this.#fetches++;
     return this.#fetchWithReferences(id).finally(() => this.#fetches--);
   }
@@ -89,13 +89,13 @@ export class SchemaRegistry {
   async #ask(path: string, name: string, signal: AbortSignal) {
     const answer = await requestJson(`${this.#url}/${path}`, { ...this.#options, signal }).catch((error) => {
       if (!(error instanceof RequestFailure))
-        throw unavailable(`cannot be asked (${error.code}): check schema.registry.url and schema.registry.ca.file`);
+        throw unavailable(`cannot be queried (${error.code}): check schema.registry.url and schema.registry.ca.file`);
       throw error.status === 404
         ? new BrokerError('not-found', `the schema registry has no ${name}`)
         : unavailable(error.reason);
     });
     const parsed = v.safeParse(Registered, answer, { abortEarly: true });
-    if (!parsed.success) throw unavailable('answers with something else than a schema of Avro, Protobuf or JSON');
+    if (!parsed.success) throw unavailable('returned something other than an Avro, Protobuf or JSON schema');
     return parsed.output;
   }
 }

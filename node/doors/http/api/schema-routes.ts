@@ -11,7 +11,7 @@ import type { Context } from './context.ts';
 import type { SchemaRegistry } from './schema-registry.ts';
 
 const described = (kind: string) => ({
-  about: `a [schema](../guides/schemas.md) by its id, for readers of the ${kind}. 204: no registry is set for the virtual host`,
+  about: `Returns a [schema](../guides/schemas.md) by ID to a user who can read the ${kind}. Returns 204 if no schema registry is configured for the virtual host.`,
   answers: { 200: RecordSchema, ...whenDone },
 });
 
@@ -23,7 +23,7 @@ export function schemaRoutes({ admin }: Context, registry?: SchemaRegistry): Rou
     if (refused !== null) throw refused;
     if (!metadata.queue(vhost, name) && !metadata.topics.find(vhost, name))
       throw new BrokerError('not-found', `no queue or topic '${name}' in vhost '${vhost}'`);
-    if (!/^\d{1,10}$/.test(id)) throw badRequest('the id of a schema is a number of up to 10 digits');
+    if (!/^\d{1,10}$/.test(id)) throw badRequest('a schema ID must be a number of up to 10 digits');
     if (!registry?.serves(vhost)) return done;
     // A registry does not know virtual hosts, so any id may belong to another tenant.
     if (!registry.hasVhosts && !seesEveryVhost(metadata, principal))

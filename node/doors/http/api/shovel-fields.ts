@@ -12,7 +12,7 @@ import { checkSpelling, commonFields, count, flag, fromDigits, name } from './br
 import { localUri, readUris, userInUris } from './broker-uris.ts';
 import { givenProperties } from './properties.ts';
 
-const localUris = 'amqp:///VHOST means this cluster, and amqp:// its vhost /';
+const localUris = 'use amqp:///VHOST for a vhost in this cluster, or amqp:// for the vhost /';
 
 const limit = f.optional(f.lenient(fromDigits, f.anything));
 const table = f.optional(f.anyObject);
@@ -74,7 +74,7 @@ export function readShovelFields(value: Description, what: string, kept: ShovelD
   for (const field of bareMessageFields)
     if (field in given)
       throw badRequest(
-        `${what}.${field} is not supported, because AMQP 1.0 lets no intermediary change a message. RabbitMQ ignores it since 4.2: leave it out`,
+        `${what}.${field} is not supported, because AMQP 1.0 does not allow an intermediary to change a message. RabbitMQ has ignored it since 4.2: remove it`,
       );
   checkSpelling(given, fields, what);
   const read = f.check(schema, given, what);
@@ -110,12 +110,12 @@ function readPublishProperties(given: Description, what: string): Description {
     ]);
   const properties = f.check(givenProperties, Object.fromEntries(entries), what);
   const { headers, delivery_mode: mode = 2, expiration = '0', reply_to: replyTo = '' } = properties;
-  if (headers !== undefined) throw badRequest(`${what}.headers cannot be set: leave it out`);
+  if (headers !== undefined) throw badRequest(`${what}.headers cannot be set: remove it`);
   if (mode !== 1 && mode !== 2) throw badRequest(`${what}.delivery_mode must be 1 or 2`);
   const bytes = Buffer.from(`${expiration}`);
   if (parseExpiration(bytes, 0, bytes.length) < 0)
-    throw badRequest(`${what}.expiration must be milliseconds as a text, such as "60000", and at most ten years`);
-  if (isReplyName(`${replyTo}`)) throw badRequest(`${what}.reply_to belongs to a channel: name a queue`);
+    throw badRequest(`${what}.expiration must be a string with a number of milliseconds, such as "60000", and cannot exceed ten years`);
+  if (isReplyName(`${replyTo}`)) throw badRequest(`${what}.reply_to is a direct reply-to address, which belongs to a channel: specify a queue`);
   return properties;
 }
 
@@ -123,54 +123,54 @@ function protocolProblem(definition: ShovelDefinition, side: 'src' | 'dest'): st
   const hasAddress = `${side}-address` in definition;
   if (definition[`${side}-protocol`] !== 'amqp10')
     return hasAddress
-      ? `${side}-address is only for AMQP 1.0: set ${side}-protocol to amqp10, or give ${side}-queue`
+      ? `${side}-address applies only to AMQP 1.0: set ${side}-protocol to amqp10, or use ${side}-queue`
       : null;
   if (!hasAddress) return `${side}-address is missing: AMQP 1.0 needs an address, such as /queues/orders`;
   if ([definition[`${side}-uri`]].flat().some(localUri))
-    return `${side}-uri needs a host for AMQP 1.0: for this cluster, leave out ${side}-protocol, and give ${side}-queue`;
+    return `${side}-uri needs a host for AMQP 1.0: to use this cluster, remove ${side}-protocol and set ${side}-queue`;
   const named = ['queue', 'exchange', 'exchange-key'].find((field) => `${side}-${field}` in definition);
-  if (named !== undefined) return `${side}-${named} is not for AMQP 1.0: ${side}-address names that end`;
+  if (named !== undefined) return `${side}-${named} cannot be used with AMQP 1.0: use only ${side}-address`;
   if (definition[`${side}-predeclared`] === false)
-    return `${side}-predeclared cannot be false, because AMQP 1.0 declares nothing: declare the queue, and leave the field out`;
+    return `${side}-predeclared cannot be false, because AMQP 1.0 cannot declare queues: declare the queue yourself and remove this field`;
   return side === 'src' ? amqp10SourceProblem(definition) : amqp10DestinationProblem(definition);
 }
 
 function amqp10SourceProblem(definition: ShovelDefinition): string | null {
   if ((definition['src-delete-after'] ?? definition['delete-after']) === 'queue-length')
-    return 'src-delete-after cannot be queue-length, because AMQP 1.0 does not report a length: give a number';
+    return 'src-delete-after cannot be queue-length, because AMQP 1.0 does not report the queue length: specify a number';
   if (Object.keys(definition['src-queue-args'] ?? {}).some((name) => name !== 'x-delivery-limit'))
-    return 'src-queue-args can only name x-delivery-limit, because AMQP 1.0 declares nothing: declare the queue';
+    return 'src-queue-args can only contain x-delivery-limit, because AMQP 1.0 cannot declare queues: declare the queue yourself';
   const other = Object.keys(definition['src-consumer-args'] ?? {}).find((name) => name !== offsetArgument);
   return other === undefined
     ? null
-    : `src-consumer-args can only have ${offsetArgument} for AMQP 1.0: leave the others out`;
+    : `src-consumer-args can only contain ${offsetArgument} with AMQP 1.0: remove the other arguments`;
 }
 
 function amqp10DestinationProblem(definition: ShovelDefinition): string | null {
   const field = (['dest-queue-args', 'dest-publish-properties', 'publish-properties'] as const).find(
     (one) => Object.keys(definition[one] ?? {}).length > 0,
   );
-  if (field !== undefined) return `${field} is not for AMQP 1.0: leave it out, or use dest-protocol amqp091`;
+  if (field !== undefined) return `${field} cannot be used with AMQP 1.0: remove it, or use dest-protocol amqp091`;
   return definition['dest-unroutable'] === 'drop'
-    ? 'dest-unroutable cannot be drop, because AMQP 1.0 does not report why a message was released: leave it out'
+    ? 'dest-unroutable cannot be drop, because AMQP 1.0 does not report why a message was released: remove this field'
     : null;
 }
 
 function endsProblem(definition: ShovelDefinition): string | null {
   if ((definition['src-queue'] ?? definition['src-exchange'] ?? definition['src-address']) === undefined)
-    return 'src-queue is missing: name a queue or stream, or give src-exchange';
+    return 'src-queue is missing: specify a queue or stream, or set src-exchange';
   if ('src-exchange' in definition && definition['src-queue-args']?.['x-queue-type'] === 'stream')
-    return 'src-queue-args: the own queue of a shovel cannot be a stream; bind a stream, and name it as src-queue';
+    return "src-queue-args: a shovel's internal queue cannot be a stream; bind a stream to the exchange and use it as src-queue";
   for (const side of ['src', 'dest'] as const) {
     const [queue, exchange] = [definition[`${side}-queue`], definition[`${side}-exchange`]];
     if (queue !== undefined && exchange !== undefined)
-      return `${side}-queue and ${side}-exchange exclude each other: leave one out`;
+      return `${side}-queue and ${side}-exchange cannot be used together: remove one of them`;
     if (/[\r\n]/.test(queue ?? exchange ?? ''))
       return `${side}-${queue === undefined ? 'exchange' : 'queue'} has a line break: remove it`;
     const isLocal = [definition[`${side}-uri`]].flat().some(localUri);
     if (isLocal && queue !== undefined && (isHidden({ name: queue }) || isReplyName(queue)))
-      return `${side}-queue: '${queue}' is Warren's own; name another one`;
-    if (exchange === 'amq.default') return `${side}-exchange: for the default exchange, give ${side}-queue instead`;
+      return `${side}-queue: '${queue}' is an internal queue; choose another queue`;
+    if (exchange === 'amq.default') return `${side}-exchange: for the default exchange, use ${side}-queue instead`;
   }
   return null;
 }
@@ -179,11 +179,11 @@ function limitProblem(definition: ShovelDefinition): string | null {
   for (const field of ['src-delete-after', 'delete-after'] as const) {
     const given = definition[field] ?? 'never';
     if (given !== 'never' && given !== 'queue-length' && !(Number.isSafeInteger(given) && given >= 0))
-      return `${field} must be never, queue-length or a whole number from 0`;
+      return `${field} must be never, queue-length or a whole number of 0 or more`;
   }
   const { limit, from } = shovelTerms({ ...definition, serial: '' });
   if (from !== null && limit !== 'never' && offsetArgument in (definition['src-consumer-args'] ?? {}))
-    return `src-delete-after is not for the stream of another broker, which ${offsetArgument} means: leave it out`;
+    return `src-delete-after cannot be used when the source is a stream on another broker (${offsetArgument} is set): remove it`;
   return loopProblem(definition);
 }
 
@@ -203,10 +203,10 @@ export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBro
 }
 
 const undetectableLoop = (side: 'src' | 'dest', what: string): string =>
-  `${side}-address names ${what}, and both ends are in this cluster, so Warren could not detect a loop: use ${side}-protocol amqp091 with ${side}-exchange`;
+  `${side}-address refers to ${what}, and the source and destination are both in this cluster, so Warren could not detect a loop: use ${side}-protocol amqp091 with ${side}-exchange`;
 
 const loopAdvice =
-  'leads back to the source, so messages would go round for ever: name another one, or set src-delete-after';
+  'leads back to the source, so messages would loop forever: choose another destination, or set src-delete-after';
 
 function loopProblem(definition: ShovelDefinition): string | null {
   const { source, binding, onward, limit, from, to: remote } = shovelTerms({ ...definition, serial: '' });

@@ -138,7 +138,7 @@ function endsMisfit(metadata: MetadataView, terms: ShovelTerms): string | null {
   const problem = from === null ? sourceMisfit(metadata, terms) : null;
   if (problem !== null || to !== null) return problem;
   if (metadata.exchange(onward.vhost, onward.exchange ?? '')?.internal === true)
-    return `dest-exchange: '${onward.exchange}' is internal; name another one`;
+    return `dest-exchange: '${onward.exchange}' is internal; choose another exchange`;
   return target && queueMisfit(metadata, 'dest-queue', target);
 }
 
@@ -162,22 +162,22 @@ function queueMisfit(metadata: MetadataView, field: string, end: QueueEnd, isOwn
   const typed = (table: Arguments | null) =>
     JSON.parse(JSON.stringify({ 'x-queue-type': queue?.arguments['x-queue-type'] ?? 'classic', ...table }));
   if (isOwn && queue !== undefined && !isDeepStrictEqual(typed(queue.arguments), typed(end.arguments)))
-    return `${field}-args: its queue has ${JSON.stringify(argumentsAsJson(queue.arguments))}, which cannot change; give those, or delete the shovel and add it again`;
+    return `${field}-args: the shovel's queue has the arguments ${JSON.stringify(argumentsAsJson(queue.arguments))}, which cannot be changed; use the same arguments, or delete the shovel and add it again`;
   if (queue !== undefined)
-    return queue.exclusive === null ? null : `${field}: '${name}' is exclusive to a connection; name another one`;
+    return queue.exclusive === null ? null : `${field}: '${name}' is exclusive to a connection; choose another queue`;
   if (metadata.topics.inPartitions(vhost, name) !== undefined)
-    return `${field}: '${name}' is a topic in partitions; name one of its streams, such as '${name}-0'`;
+    return `${field}: '${name}' is a partitioned topic; specify one of its streams, such as '${name}-0'`;
   const isReserved = !isOwn && name.startsWith('amq.');
-  return isReserved ? `${field}: there is no queue '${name}', and the prefix amq. is reserved; name another one` : null;
+  return isReserved ? `${field}: there is no queue '${name}', and the prefix amq. is reserved; choose another name` : null;
 }
 
 /** `isOfStream` null: the source does not exist yet. */
 function consumerProblem(table: Arguments, isOfStream: boolean | null): string | null {
   const { 'x-priority': priority = 0, 'x-consumer-timeout': timeout = 0, [offsetArgument]: offset = 'next' } = table;
-  if (isOfStream === true && 'x-priority' in table) return 'x-priority is not for streams; leave it out';
-  if (isOfStream === false && offsetArgument in table) return `${offsetArgument} is only for streams; leave it out`;
+  if (isOfStream === true && 'x-priority' in table) return 'x-priority does not apply to streams; remove it';
+  if (isOfStream === false && offsetArgument in table) return `${offsetArgument} applies only to streams; remove it`;
   if (checkInteger(priority) !== null) return 'x-priority must be a whole number';
-  if (checkCount(timeout) !== null) return 'x-consumer-timeout must be a whole number from 0';
+  if (checkCount(timeout) !== null) return 'x-consumer-timeout must be a whole number of 0 or more';
   if (readOffset(offset, 0) === null) return `${offsetArgument} must be ${offsetsAllowed}`;
   const filter = readFilter(table);
   return typeof filter === 'string' ? filter : null;

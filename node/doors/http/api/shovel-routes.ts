@@ -19,8 +19,8 @@ import type { Context } from './context.ts';
 
 const shovelQuery = {
   ...listQuery,
-  queue: f.optional(f.about(f.text, 'only the shovels from or to this queue or stream')),
-  queue_vhost: f.optional(f.about(f.text, "that queue's virtual host; by default each shovel's own")),
+  queue: f.optional(f.about(f.text, 'Lists only the shovels whose source or destination is this queue or stream.')),
+  queue_vhost: f.optional(f.about(f.text, "The virtual host of `queue`. Defaults to each shovel's own virtual host.")),
 };
 const shovelList = (about: string) => ({ ...listing(about, Shovel), query: shovelQuery });
 const one = 'shovels/vhost/:vhost/:name';
@@ -45,29 +45,29 @@ export function shovelRoutes(context: Context): Route[] {
       return done;
     });
   return [
-    route('GET', 'shovels', shovelList('[shovels](../guides/shovels.md), and what they do'), (request) =>
+    route('GET', 'shovels', shovelList('Lists all [shovels](../guides/shovels.md) and their status.'), (request) =>
       listed(request, {}),
     ),
-    route('GET', 'shovels/:vhost', shovelList('shovels of a virtual host'), (request, { vhost }) =>
+    route('GET', 'shovels/:vhost', shovelList('Lists the shovels in a virtual host.'), (request, { vhost }) =>
       listed(request, { vhost: admin.vhost(vhost) }),
     ),
-    route('GET', one, { about: 'one shovel', answers: { 200: Shovel } }, async (request, names) => {
+    route('GET', one, { about: 'Returns a shovel.', answers: { 200: Shovel } }, async (request, names) => {
       const found = bridges.get(request.principal, { ...names, component });
       const [row] = await shovelRows(context, request, names).more!.describe([found]);
       return ok({ ...row!, component, value: row!.definition });
     }),
-    route('DELETE', one, { about: 'deletes a shovel', answers: whenDone }, async (request, names) => {
+    route('DELETE', one, { about: 'Deletes a shovel.', answers: whenDone }, async (request, names) => {
       const shovel = { ...names, component };
       if (bridges.shovelTerms(bridges.get(request.principal, shovel))?.definition.internal === true)
         throw badRequest(
-          `shovel '${names.name}' is protected by internal: define it without that field, or delete it by DELETE /api/parameters/shovel/VHOST/NAME`,
+          `shovel '${names.name}' is protected because it is marked as internal: redefine it without the internal field, or use DELETE /api/parameters/shovel/VHOST/NAME`,
         );
       await bridges.delete(request, shovel);
       return done;
     }),
-    control('DELETE', 'restart', 'restarts a shovel; a paused one stays paused'),
-    control('POST', 'pause', 'pauses a shovel'),
-    control('POST', 'resume', 'resumes a paused shovel'),
+    control('DELETE', 'restart', 'Restarts a shovel. A paused shovel remains paused.'),
+    control('POST', 'pause', 'Pauses a shovel.'),
+    control('POST', 'resume', 'Resumes a paused shovel.'),
   ];
 }
 

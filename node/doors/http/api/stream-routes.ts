@@ -21,14 +21,14 @@ import { changeTopic, declared, declaring } from './topic-routes.ts';
 const waitSeconds = f.numeric(f.number(0, 30, 'must be a number from 0 to 30'));
 export const streamQuery = {
   offset: f.optional(
-    f.about(f.text, 'in a stream: `first`, `last`, `next`, an offset, a time or an age; `-10` for the last ten'),
+    f.about(f.text, 'Where to start reading a stream: `first`, `last`, `next`, an offset, a time or an age. `-10` reads the last ten records.'),
   ),
-  wait_seconds: f.optional(f.about(waitSeconds, 'for a record of a stream'), 0),
+  wait_seconds: f.optional(f.about(waitSeconds, 'The number of seconds to wait for a record in a stream.'), 0),
 };
 
 const superStreamBody = f.exactObject({
   partitions: partitionsField,
-  'binding-keys': f.unchecked({ type: 'array', items: { type: 'string' }, description: 'in place of `partitions`' }),
+  'binding-keys': f.unchecked({ type: 'array', items: { type: 'string' }, description: 'One binding key for each partition, as an alternative to `partitions`.' }),
   arguments: f.table,
 });
 
@@ -38,7 +38,7 @@ export function streamRoutes(context: Context): Route[] {
       'PUT',
       'stream/super-streams/:vhost/:stream',
       {
-        about: 'declares a [stream in partitions](../guides/streams.md#partitions)',
+        about: 'Declares a [partitioned stream](../guides/streams.md#partitions) (a super stream).',
         body: superStreamBody,
         ...declaring,
       },
@@ -48,7 +48,7 @@ export function streamRoutes(context: Context): Route[] {
       'GET',
       'topics/:vhost/:topic/partitions',
       {
-        about: "the stream of each partition, and the routing key by which the topic's exchange reaches it",
+        about: "Lists a topic's partitions, each with its stream and the routing key that binds the stream to the topic's exchange.",
         answers: { 200: TopicPartitions },
       },
       (request, { vhost, topic }) =>
@@ -117,7 +117,7 @@ async function readStart({ admin }: Context, queue: QueueRecord, text: string): 
   const place = /^-[1-9]\d{0,14}$/.test(text) ? Number(text) : readPlace(text, what, 'first, last, next');
   if (typeof place !== 'number' || (place >= 0 && timeHint(place) === null)) return place;
   const status = await admin.streamStatus(queue);
-  if (status === undefined) throw new BrokerError('unavailable', `stream '${queue.name}' does not answer: try again`);
+  if (status === undefined) throw new BrokerError('unavailable', `stream '${queue.name}' is not responding: try again`);
   if (place < 0) return Math.max(status.first, (status.last === undefined ? status.next : status.last + 1) + place);
   // This replica may be behind the one that gave the client its offset, but not by half of all records.
   checkOffset(place, 2 * status.next, what);
@@ -139,7 +139,7 @@ async function declarePartitions(
   if (count <= topicBounds.partitions && count * JSON.stringify(table).length > bodyBytesMax)
     throw new BrokerError(
       'content-too-large',
-      `the arguments of all ${count} partitions have more than ${bodyBytesMax} bytes (http.body.bytes.max): give fewer arguments`,
+      `the arguments of all ${count} partitions total more than ${bodyBytesMax} bytes (http.body.bytes.max): use fewer arguments`,
     );
   const change = { kind: 'declare', name, partitions, settings: {}, isOfKafka: false, arguments: table } as const;
   return declared(await changeTopic(context, request, vhost, change));

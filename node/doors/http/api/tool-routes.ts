@@ -12,20 +12,20 @@ import type { Context } from './context.ts';
 
 /** Features that become available once every node runs a release that has them, by their names in `since`. */
 const features = {
-  modulusHash: 'exchanges of the type x-modulus-hash',
-  consistentHash: 'exchanges of the type x-consistent-hash',
-  longExpirations: 'expirations of 50 days and longer',
-  tenants: 'virtual hosts, users, permissions, policies and parameters',
-  workFeatures: 'deduplication, delayed messages and groups in queues',
-  exchangeDelays: 'exchanges of the type x-delayed-message keep their messages until these are due',
-  borrowedProducers: 'more than 1,024 idempotent producers of Kafka on a partition',
+  modulusHash: 'Exchanges of type x-modulus-hash',
+  consistentHash: 'Exchanges of type x-consistent-hash',
+  longExpirations: 'Expiration times of 50 days or longer',
+  tenants: 'Virtual hosts, users, permissions, policies and parameters',
+  workFeatures: 'Deduplication, delayed messages and ordered groups in queues',
+  exchangeDelays: 'Exchanges of type x-delayed-message store messages until they are due',
+  borrowedProducers: 'More than 1,024 idempotent Kafka producers per partition',
 } as const satisfies Partial<Record<Novelty, string>>;
 type Feature = keyof typeof features;
 
 /** Lists that tools request, and that are always empty in Warren. */
 const emptyLists = [
-  ['deprecated-features', 'Warren deprecates nothing'],
-  ['deprecated-features/used', 'Warren deprecates nothing'],
+  ['deprecated-features', 'Warren has no deprecated features'],
+  ['deprecated-features/used', 'Warren has no deprecated features'],
   ['extensions', 'the web UI has no plugins'],
 ] as const;
 
@@ -40,7 +40,7 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
       'GET',
       'feature-flags',
       {
-        about: 'what a new version brings once every node runs it: `enabled` or `disabled`',
+        about: 'Lists the feature flags, each `enabled` or `disabled`. A flag is enabled once every node runs a version that supports it.',
         answers: { 200: arrayOf(FeatureFlag) },
       },
       () =>
@@ -60,7 +60,7 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
     route(
       'PUT',
       'feature-flags/:name/enable',
-      { about: 'nothing to do: flags are enabled by themselves', answers: whenDone },
+      { about: 'Has no effect, because feature flags are enabled automatically.', answers: whenDone },
       (_, { name: flag }) => {
         const feature = names.find((name) => flagOf(name) === flag);
         if (feature === undefined) throw new BrokerError('not-found', `no feature flag '${flag}'`);
@@ -69,26 +69,26 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
       },
     ),
     ...emptyLists.map(([path, about]) =>
-      route('GET', path, { about: `an empty list: ${about}`, answers: { 200: arrayOf(f.anyObject) } }, () => ok([])),
+      route('GET', path, { about: `Returns an empty list, because ${about}.`, answers: { 200: arrayOf(f.anyObject) } }, () => ok([])),
     ),
     route(
       'POST',
       'rebalance/queues',
-      { about: 'nothing to do: leaders are spread by themselves', answers: whenDone },
+      { about: 'Has no effect, because leaders are balanced automatically.', answers: whenDone },
       () => done,
     ),
     route(
       'GET',
       'auth/attempts/:node',
       {
-        about: 'logins by protocol since the start of a node, and how many failed',
+        about: 'Returns the number of successful and failed logins for each protocol since the node started.',
         answers: { 200: arrayOf(LoginAttempts) },
       },
       async (_, { node }) => {
         const found = [...figuresByNode(admin.status(), await statistics.figures()).values()].find(
           ({ name }) => name === node || `rabbit@${name}` === node,
         );
-        if (found?.logins === undefined) throw new BrokerError('not-found', `no node '${node}' answers`);
+        if (found?.logins === undefined) throw new BrokerError('not-found', `node '${node}' does not exist or is not responding`);
         return ok(
           Object.entries(found.logins).map(([protocol, { succeeded, failed }]) => ({
             protocol,

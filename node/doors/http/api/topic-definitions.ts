@@ -170,11 +170,11 @@ export function readPartitions({ partitions, 'binding-keys': given }: Descriptio
   // Generated clients send an empty list beside the number.
   if (given === undefined || (partitions !== undefined && isNothing(given)))
     return asNumber(partitions ?? partitionsUsual);
-  if (partitions !== undefined) throw badRequest('give partitions or binding-keys, not both');
+  if (partitions !== undefined) throw badRequest('specify either partitions or binding-keys, not both');
   const keys = typeof given === 'string' ? given.split(',').map((key) => key.trim()) : given;
   const texts = Array.isArray(keys) ? keys.map((key) => shortText(key, 'a key in binding-keys')) : [];
   if (texts.length === 0 || texts.includes('') || new Set(texts).size < texts.length)
-    throw badRequest('binding-keys must be different texts, with commas between them');
+    throw badRequest('binding-keys must be a comma-separated list of distinct, non-empty strings');
   return texts;
 }
 
@@ -183,7 +183,7 @@ export function readChanges(given: unknown, what: string): Readonly<Record<strin
   if (given === undefined) return {};
   if (!isObject(given)) throw badRequest(`${what} must be an object, such as {"retention.ms": 86400000}`);
   const read = ([name, value]: [string, unknown]) => {
-    if (value !== null && typeof value === 'object') throw badRequest(`${what}: ${name} must be a text or a number`);
+    if (value !== null && typeof value === 'object') throw badRequest(`${what}: ${name} must be a string or a number`);
     return [name, value === null ? null : `${value}`] as const;
   };
   return Object.fromEntries(Object.entries(given).map(read));

@@ -24,8 +24,8 @@ import { showTopic, topicKind, topicQuery } from './topic-rows.ts';
 
 const topicBody = f.exactObject({
   partitions: partitionsField,
-  settings: f.unchecked({ type: 'object', description: 'sets those that are named; null removes one' }),
-  if: f.optional(f.about(f.oneOf('absent', 'present'), '`absent`: only makes it; `present`: only changes it')),
+  settings: f.unchecked({ type: 'object', description: 'The topic settings to change. A value of null removes the setting.' }),
+  if: f.optional(f.about(f.oneOf('absent', 'present'), 'With `absent`, the request only creates a new topic. With `present`, it only updates an existing topic.')),
 });
 
 export function topicRoutes(context: Context): Route[] {
@@ -40,29 +40,29 @@ export function topicRoutes(context: Context): Route[] {
     route(
       'GET',
       'topics',
-      listing('all [topics](../guides/topics.md), with their retention and size', ListedTopic),
+      listing('Lists all [topics](../guides/topics.md) with their retention and size.', ListedTopic),
       (request) => listed(request, [...metadata.vhosts()].filter(visibleVhosts(metadata.access, request.principal))),
     ),
-    route('GET', 'topics/:vhost', listing('topics of a virtual host', ListedTopic), (request, { vhost }) =>
+    route('GET', 'topics/:vhost', listing('Lists the topics in a virtual host.', ListedTopic), (request, { vhost }) =>
       listed(request, [context.admin.vhost(vhost)]),
     ),
     route(
       'GET',
       'topics/:vhost/:topic',
-      { about: 'one topic, with its streams and all settings that apply', query: topicQuery, answers: { 200: Topic } },
+      { about: 'Returns a topic with its streams and its effective settings.', query: topicQuery, answers: { 200: Topic } },
       async ({ query }, { vhost, topic }) =>
         ok(await showTopic(context, groups, topicNamed(context, vhost, topic), query)),
     ),
     route(
       'PUT',
       'topics/:vhost/:topic',
-      { about: 'makes a topic, or changes it; partitions are only added', body: topicBody, ...declaring },
+      { about: 'Creates or updates a topic. Partitions can be added but not removed.', body: topicBody, ...declaring },
       (request, { vhost, topic }) => putTopic(context, request, vhost, shortText(topic, 'topic')),
     ),
     route(
       'DELETE',
       'topics/:vhost/:topic',
-      { about: 'deletes a topic with all its records', answers: whenDone },
+      { about: 'Deletes a topic and all its records.', answers: whenDone },
       async (request, { vhost, topic }) => {
         await changeTopic(context, request, vhost, { kind: 'delete', name: topic });
         return done;
@@ -80,7 +80,7 @@ export const changeTopic = (
   context.admin.as(request, vhost, (client) => client.ask((channel, reply) => channel.changeTopic(change, reply)));
 
 /** The answers of a declaration. */
-export const declaring = { answers: whenSet, answerHeaders: { 'x-added-partitions': 'how many partitions are new' } };
+export const declaring = { answers: whenSet, answerHeaders: { 'x-added-partitions': 'The number of partitions that were added.' } };
 export const declared = ({ isNew, added }: TopicChanged) => ({
   ...(isNew ? created : done),
   headers: { 'x-added-partitions': `${added}` },
@@ -115,7 +115,7 @@ async function putTopic(
   name: string,
 ) {
   const { partitions, settings, if: condition } = await request.body();
-  if (/[\r\n]/.test(name)) throw badRequest('the name of a topic cannot have a line break');
+  if (/[\r\n]/.test(name)) throw badRequest('a topic name cannot contain a line break');
   const count = readPartitions({ partitions: partitions ?? 1 }) as number;
   const changes = readChanges(settings, 'settings');
   const change = (one: TopicChange) => changeTopic(context, request, vhost, one);

@@ -18,11 +18,11 @@ type Statuses = readonly (StreamStatus | undefined)[];
 const streamsAtOnce = 100;
 
 export const topicQuery = {
-  streams_from: f.optional(f.about(f.digits(9), 'the partition with which `streams` begins'), 0),
+  streams_from: f.optional(f.about(f.digits(9), 'The first partition to include in `streams`.'), 0),
   streams_count: f.optional(f.digits(9)),
-  readers: f.about(f.queryFlag, 'adds its readers by any protocol, with their lag'),
-  history: f.about(f.queryFlag, 'adds recent rates, and the lag of the slowest reader'),
-  reader: f.optional(f.about(f.text, 'another reader for `history`: `kafka:NAME`, `amqp:NAME` or `redis:NAME`')),
+  readers: f.about(f.queryFlag, "If true, includes the topic's readers from all protocols, with their lag."),
+  history: f.about(f.queryFlag, 'If true, includes recent message rates and the lag of the slowest reader.'),
+  reader: f.optional(f.about(f.text, "The reader whose lag `history` shows instead of the slowest reader's: `kafka:NAME`, `amqp:NAME` or `redis:NAME`.")),
 };
 
 export function topicKind(context: Context): Kind<TopicState, ListedTopic> {

@@ -11,8 +11,8 @@ const keptState = /^[ -~\t]{1,512}(?=,|$)/;
 
 /** For the descriptions of routes. */
 export const traceHeaders = {
-  traceparent: 'becomes a header of each message that has none',
-  tracestate: 'goes with `traceparent`, up to 512 characters',
+  traceparent: 'The W3C trace context. It is added as a header to each message that does not already have one.',
+  tracestate: 'The W3C trace state, up to 512 characters. It is added together with `traceparent`.',
 };
 
 /** Returns a function that adds the request's trace context to the properties of a message. An invalid one is ignored, as the standard says. */

@@ -13,16 +13,16 @@ const idBytesMax = 32_767;
 
 const listing = {
   query: {
-    id: f.optional(f.about(f.text, 'only that of this transactional id')),
-    topic: f.optional(f.about(f.text, 'only those with a partition of this topic, or with this stream')),
+    id: f.optional(f.about(f.text, 'Lists only the transaction with this transactional ID.')),
+    topic: f.optional(f.about(f.text, 'Lists only the transactions that include this stream or a partition of this topic.')),
     limit: f.optional(f.numeric(f.wholeNumber(1, listedMax)), 100),
   },
   answers: { 200: Transactions },
 };
 
 const abortBody = f.exactObject({
-  id: f.about(f.text, 'the transactional id'),
-  number: f.about(f.wholeNumber(1), 'from the list, so that no later transaction is aborted'),
+  id: f.about(f.text, 'The transactional ID.'),
+  number: f.about(f.wholeNumber(1), "The transaction's `number` from the transaction list. It prevents aborting a later transaction with the same ID."),
 });
 
 export function transactionRoutes({ admin }: Context): Route[] {
@@ -30,7 +30,7 @@ export function transactionRoutes({ admin }: Context): Route[] {
     route(
       'GET',
       'transactions',
-      { about: "Kafka's transactions that are open or ending, the oldest first", ...listing },
+      { about: 'Lists the Kafka transactions that are open, committing or aborting, oldest first.', ...listing },
       async ({ query: { id, topic, limit }, principal }) =>
         ok(
           describeList(
@@ -41,7 +41,7 @@ export function transactionRoutes({ admin }: Context): Route[] {
     route(
       'GET',
       'transactions/:vhost',
-      { about: 'open and ending transactions of a virtual host', ...listing },
+      { about: 'Lists the Kafka transactions in a virtual host that are open, committing or aborting.', ...listing },
       async ({ query: { id, topic, limit } }, { vhost }) =>
         ok(describeList(await admin.transactions.list({ id, topic, limit, vhost: admin.vhost(vhost) }))),
     ),
@@ -50,7 +50,7 @@ export function transactionRoutes({ admin }: Context): Route[] {
       'transactions/:vhost/abort',
       {
         about:
-          'aborts an open transaction, as its timeout would. 400: it is decided, or the id has another one; 404: the id has none',
+          'Aborts an open Kafka transaction as if it had timed out. Returns 400 if its outcome is already decided or the ID now has a different transaction, and 404 if the ID has no transaction.',
         body: abortBody,
         answers: whenDone,
       },

@@ -71,7 +71,7 @@ export const upstreamKind = (
   userIn: ({ user, uri }) => givenIn({ user }).user ?? userInUris(uri),
   read(value, what, kept) {
     const given = givenIn(value);
-    if (given.uri === undefined) throw badRequest(`${what}.uri is missing: give amqp://USER:PASSWORD@HOST:PORT/VHOST`);
+    if (given.uri === undefined) throw badRequest(`${what}.uri is missing: specify a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST`);
     checkSpelling(given, fields, what);
     const read = f.check(schema, given, what);
     const uri = readUris(read.uri, read.user, `${what}.uri`, typeof kept === 'string' ? kept : [kept.uri].flat());
@@ -91,9 +91,9 @@ export const upstreamKind = (
     if (rights.vhostRefusal() !== null) return `user: '${user.user}' needs permissions in vhost '${vhost}'`;
     const source = readLocalUri([definition.uri].flat()[0]!, vhost)?.vhost ?? vhost;
     if (new Rights(() => admin.metadata.access, user, source).vhostRefusal() !== null)
-      return `uri: its user '${user.user}' may not use vhost '${source}'; check its name, and give the user permissions there`;
+      return `uri: user '${user.user}' cannot access vhost '${source}'; check the vhost name, and grant the user permissions in it`;
     return definition['trust-user-id'] === true && !rights.mayTrustUserIds
-      ? `trust-user-id: its user '${user.user}' may not pass on the user_id of another broker; set it to false, or give the user the tag impersonator`
+      ? `trust-user-id: user '${user.user}' is not allowed to forward user_id values from another broker; set it to false, or give the user the tag impersonator`
       : null;
   },
   refusal: (vhost, { uri }) => urisRefusal('uri', uri, vhost, refusalOf),
@@ -117,7 +117,7 @@ export function readUpstreamSet(
 ): JsonValue {
   if (!isInForce('remoteBridges', metadata.machineVersion))
     throw new Unsupported(notYetInForce('remoteBridges', `a ${upstreamSetComponent}`, metadata));
-  if (setName === 'all') throw badRequest("the set 'all' always has all upstreams: choose another name");
+  if (setName === 'all') throw badRequest("the set 'all' is built in and always contains every upstream: choose another name");
   if (!Array.isArray(value) || value.length > membersMax)
     throw badRequest(`${what} must be a list of at most ${membersMax} items such as {"upstream": "NAME"}`);
   const members = value.map((one, at) => f.check(member, isObject(one) ? givenIn(one) : one, `${what}[${at}]`));
@@ -145,7 +145,7 @@ function checkQueueFields(
     if (field === undefined) continue;
     if (![...metadata.exchanges()].some(usesSet)) return;
     throw new Unsupported(
-      `${what}[${at}].${field} cannot change, because the link's queue at the upstream keeps its arguments: use an upstream of another name`,
+      `${what}[${at}].${field} cannot be changed, because the link's queue on the upstream broker keeps its original arguments: use an upstream with a different name`,
     );
   }
 }

@@ -23,11 +23,11 @@ export const vhostBody = f.object({
   description: f.nullish(f.text),
   tags: f.nullish(f.textList),
   default_queue_type: f.unchecked({ type: 'string' }),
-  metadata: f.unchecked({ type: 'object', description: 'may have the fields above in their place' }),
+  metadata: f.unchecked({ type: 'object', description: 'An alternative place for `description`, `tags` and `default_queue_type`.' }),
   // RabbitMQ takes these too.
   defaultqueuetype: f.unchecked({ type: 'string', deprecated: true }),
-  tracing: f.unchecked({ type: 'boolean', description: 'only false' }),
-  protected_from_deletion: f.unchecked({ type: 'boolean', description: 'only false' }),
+  tracing: f.unchecked({ type: 'boolean', description: 'Only false is supported.' }),
+  protected_from_deletion: f.unchecked({ type: 'boolean', description: 'Only false is supported.' }),
 });
 
 /** Types of queues that can be declared now. */
@@ -70,10 +70,10 @@ export function readVhost(
 
 /** Refuses features of RabbitMQ that Warren does not have. Otherwise users would believe that these are switched on. */
 function refuseMissing({ tracing, protected_from_deletion: own, metadata }: Description): void {
-  if (tracing === true) throw badRequest('Warren does not trace messages: leave tracing out, or false');
+  if (tracing === true) throw badRequest('Warren does not trace messages: omit tracing or set it to false');
   if (own === true || (isObject(metadata) && metadata.protected_from_deletion === true))
     throw badRequest(
-      'Warren does not protect virtual hosts from deletion: leave protected_from_deletion out, or false',
+      'Warren does not protect virtual hosts from deletion: omit protected_from_deletion or set it to false',
     );
 }
 
@@ -106,21 +106,21 @@ export function vhostRoutes(context: Context): Route[] {
       .map(({ name, limits }) => ({ vhost: name, value: limits }));
   const record = (name: string): VhostRecord => metadata.vhost(context.admin.vhost(name))!;
   return [
-    route('GET', 'vhosts', listing('all virtual hosts', Vhost), async ({ query, principal }) => {
+    route('GET', 'vhosts', listing('Lists all virtual hosts.', Vhost), async ({ query, principal }) => {
       const isVisible = visibleVhosts(metadata.access, principal);
       const visible = [...metadata.vhostRecords()].filter(({ name }) => isVisible(name));
       return ok(
         await list<VhostRecord, Vhost>(visible, { nameOf: ({ name }) => name, describe }, query, options, turns),
       );
     }),
-    route('GET', 'vhosts/:vhost', { about: 'one virtual host', answers: { 200: Vhost } }, (_, { vhost }) =>
+    route('GET', 'vhosts/:vhost', { about: 'Returns a virtual host.', answers: { 200: Vhost } }, (_, { vhost }) =>
       ok(describe(record(vhost))),
     ),
     route(
       'PUT',
       'vhosts/:vhost',
       {
-        about: 'makes or changes a virtual host; its maker gets all permissions in it',
+        about: 'Creates or updates a virtual host. The user who creates a virtual host is granted all permissions in it.',
         body: vhostBody,
         answers: whenSet,
       },
@@ -146,7 +146,7 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'vhosts/:vhost',
-      { about: 'deletes a virtual host with everything in it', answers: whenDone },
+      { about: 'Deletes a virtual host and everything in it.', answers: whenDone },
       async (request, { vhost }) => {
         await context.admin.change(request, { kind: 'deleteVhost', uid: record(vhost).uid }, vhost);
         return done;
@@ -155,19 +155,19 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'GET',
       'vhosts/:vhost/permissions',
-      { about: 'permissions in a virtual host', answers: { 200: arrayOf(Permission) } },
+      { about: 'Lists the permissions in a virtual host.', answers: { 200: arrayOf(Permission) } },
       (_, { vhost }) => ok([...metadata.access.permissions({ vhost: context.admin.vhost(vhost) })]),
     ),
     route(
       'GET',
       'vhosts/:vhost/topic-permissions',
-      { about: 'topic permissions in a virtual host', answers: { 200: arrayOf(TopicPermission) } },
+      { about: 'Lists the topic permissions in a virtual host.', answers: { 200: arrayOf(TopicPermission) } },
       (_, { vhost }) => ok([...metadata.access.topicPermissions({ vhost: context.admin.vhost(vhost) })]),
     ),
     route(
       'GET',
       'vhost-limits',
-      { about: 'limits of all virtual hosts', answers: { 200: arrayOf(LimitsOfVhost) } },
+      { about: 'Lists the limits of all virtual hosts.', answers: { 200: arrayOf(LimitsOfVhost) } },
       ({ principal }) => {
         const isVisible = visibleVhosts(metadata.access, principal);
         return ok(limited(metadata.vhostRecords()).filter(({ vhost }) => isVisible(vhost)));
@@ -176,14 +176,14 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'GET',
       'vhost-limits/:vhost',
-      { about: 'limits of a virtual host', answers: { 200: arrayOf(LimitsOfVhost) } },
+      { about: "Returns a virtual host's limits.", answers: { 200: arrayOf(LimitsOfVhost) } },
       (_, { vhost }) => ok(limited([record(vhost)])),
     ),
     route(
       'PUT',
       'vhost-limits/:vhost/:limit',
       {
-        about: 'sets a limit of a virtual host',
+        about: 'Sets a limit for a virtual host.',
         names: { limit: listed(vhostLimits) },
         body: limitBody,
         answers: whenDone,
@@ -198,7 +198,7 @@ export function vhostRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'vhost-limits/:vhost/:limit',
-      { about: 'takes a limit of a virtual host away', answers: whenDone },
+      { about: 'Removes a limit from a virtual host.', answers: whenDone },
       async (request, { vhost, limit }) => {
         const name = limitNamed(vhostLimits, limit);
         await context.admin.change(request, {
@@ -210,7 +210,7 @@ export function vhostRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'whoami', { about: 'the user of this request', answers: { 200: Whoami } }, ({ principal }) =>
+    route('GET', 'whoami', { about: 'Returns the name and tags of the authenticated user.', answers: { 200: Whoami } }, ({ principal }) =>
       ok({ name: principal.user, tags: principal.tags, is_internal_user: hasTag(principal, 'management') }),
     ),
   ];

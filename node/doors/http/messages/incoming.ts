@@ -20,9 +20,9 @@ type HeaderOf = (name: string) => string | undefined;
 const persistent = 2;
 /** HTTP headers that become headers of the message, and their names there. */
 const asHeaders = [
-  ['idempotency-key', repeatHeader, 'the message is stored once, however often it is sent with this key'],
-  [delayHeader, delayHeader, 'milliseconds until it may be delivered'],
-  [groupHeader, groupHeader, 'its ordered group'],
+  ['idempotency-key', repeatHeader, 'A deduplication key. A message that is sent again with the same key is stored only once.'],
+  [delayHeader, delayHeader, 'The delay before the message can be delivered, in milliseconds.'],
+  [groupHeader, groupHeader, 'The ordered group that the message belongs to.'],
 ] as const;
 /** An HTTP header with all other properties, as JSON. */
 export const propertiesHeader = 'warren-properties';
@@ -30,7 +30,7 @@ export const propertiesHeader = 'warren-properties';
 /** The headers of a publish, for its route's description. */
 export const publishHeaders = {
   ...Object.fromEntries(asHeaders.map(([name, , about]) => [name, about])),
-  [propertiesHeader]: 'all other properties, as JSON',
+  [propertiesHeader]: 'All other message properties, as JSON.',
 };
 
 /** Reads the properties of a message from the headers of its request. */
@@ -64,15 +64,15 @@ function parse(json: string): unknown {
   try {
     return parseJson(json);
   } catch (error) {
-    throw badRequest(`the header ${propertiesHeader} is no JSON: ${(error as Error).message}`);
+    throw badRequest(`the header ${propertiesHeader} is not valid JSON: ${(error as Error).message}`);
   }
 }
 
 const item = f.exactObject({
-  payload: f.about(f.anything, 'a text, or any other value, which is stored as JSON'),
+  payload: f.about(f.anything, 'The message body. A string is stored as is, and any other value is stored as JSON.'),
   payload_encoding: f.optional(f.oneOf('string', 'base64'), 'string'),
   properties: propertiesField,
-  idempotency_key: f.optional(f.nonEmpty('must be a text')),
+  idempotency_key: f.optional(f.nonEmpty('must be a non-empty string')),
 });
 /** A batch may be long, so `readIncoming` checks its items one by one. */
 export const batchBody = f.object({ messages: arrayOf(item) });

@@ -71,7 +71,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
       'queues/:vhost/:queue/messages',
       {
         about:
-          '[publishes](../protocols/http.md#publish) the body as a message; with `?batch=true` it is the route `batch`',
+          '[Publishes](../protocols/http.md#publish) the request body as a message. With `?batch=true`, it behaves like the `batch` route.',
         query: { batch: f.queryFlag },
         headers: { ...publishHeaders, ...traceHeaders },
         content: { 'application/octet-stream': null },
@@ -89,7 +89,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
       'POST',
       'queues/:vhost/:queue/batch',
       {
-        about: 'publishes several messages in order, each with its own properties and idempotency key',
+        about: 'Publishes several messages in order, each with its own properties and idempotency key.',
         headers: traceHeaders,
         content: { 'application/json': batchBody },
         answers: { 200: PublishedBatch, default: BatchProblem },

@@ -23,21 +23,21 @@ import { queueName } from './queue-name.ts';
 import { rawHeaders } from './raw-headers.ts';
 
 const leaseField = f.optional(f.seconds(1, leaseMillisecondsMax), 30);
-const handlesField = f.list(f.text, 1, receivedMax, 'texts');
+const handlesField = f.list(f.text, 1, receivedMax, 'strings');
 const receiveBody = f.object({
   count: f.optional(f.wholeNumber(1, receivedMax), 1),
   wait_seconds: f.optional(f.seconds(0, 30_000), 0),
   lease_seconds: leaseField,
   encoding: f.optional(
-    f.about(f.oneOf('auto', 'base64', 'raw'), '`raw`: the answer is one message, or has status 204'),
+    f.about(f.oneOf('auto', 'base64', 'raw'), 'The payload encoding. With `raw`, the response body is a single message, or the status is 204 if there is no message.'),
     'auto',
   ),
 });
 const nackBody = f.object({
   handles: handlesField,
-  delay_seconds: f.nullish(f.about(f.seconds(0, leaseMillisecondsMax), 'they return after this time')),
-  requeue: f.optional(f.about(f.boolean, 'false: they become dead letters'), true),
-  failed: f.optional(f.about(f.boolean, 'false: it does not count as a failure'), true),
+  delay_seconds: f.nullish(f.about(f.seconds(0, leaseMillisecondsMax), 'The number of seconds before the messages can be delivered again.')),
+  requeue: f.optional(f.about(f.boolean, 'If false, the messages are dead-lettered instead of requeued.'), true),
+  failed: f.optional(f.about(f.boolean, 'If false, the delivery is not counted as a failure.'), true),
 });
 const settled = { 200: Settled, default: BatchProblem };
 
@@ -55,7 +55,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
         const outcome = await run(client, { queue, handle });
         if (outcome === 'done') return {};
         const why =
-          outcome === 'gone' ? 'the message was settled before' : 'another consumer has the message, or may get it';
+          outcome === 'gone' ? 'the message was already settled' : 'the message was requeued or delivered to another consumer';
         throw new BrokerError('lease-lost', `the lease '${handle}' has ended: ${why}`);
       }),
     );
@@ -65,14 +65,14 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       'POST',
       'queues/:vhost/:queue/receive',
       {
-        about: '[leases](../protocols/http.md#receive) messages',
+        about: '[Receives](../protocols/http.md#receive) messages and leases them to the caller.',
         body: receiveBody,
         answers: { 200: Received, 204: null },
         otherType: '*/*',
         answerHeaders: {
-          'warren-handle': 'the handle of a raw message',
-          'warren-delivery': 'its `id`, `redelivered`, `failures` and `receives`, as JSON',
-          [propertiesHeader]: 'its properties, as JSON',
+          'warren-handle': 'The lease handle of a message received with the `raw` encoding.',
+          'warren-delivery': "The message's `id`, `redelivered`, `failures` and `receives` fields, as JSON.",
+          [propertiesHeader]: 'The message properties, as JSON.',
         },
       },
       (request, { vhost, queue }) => receive(context, clients, request, vhost, queue, propertiesBytesMax),
@@ -80,7 +80,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
     route(
       'POST',
       'queues/:vhost/:queue/ack',
-      { about: 'deletes received messages', body: f.object({ handles: handlesField }), answers: settled },
+      { about: 'Acknowledges received messages, which deletes them from the queue.', body: f.object({ handles: handlesField }), answers: settled },
       async (request, { vhost, queue }) => {
         const { handles } = await request.body();
         return settle(request, vhost, queue, handles, async (client, lease) => {
@@ -93,11 +93,11 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
     route(
       'POST',
       'queues/:vhost/:queue/nack',
-      { about: 'returns received messages', body: nackBody, answers: settled },
+      { about: 'Rejects received messages, which requeues or dead-letters them.', body: nackBody, answers: settled },
       async (request, { vhost, queue }) => {
         const { handles, delay_seconds: delay, requeue, failed } = await request.body();
         if (delay !== undefined && !(requeue && failed))
-          throw badRequest('delay_seconds goes with neither requeue nor failed');
+          throw badRequest('delay_seconds cannot be used when requeue or failed is false');
         const milliseconds = delay ?? 0;
         const settlement: LeaseSettlement = requeue ? (failed ? 'reject' : 'requeue') : 'discard';
         return settle(request, vhost, queue, handles, (client, lease) =>
@@ -109,7 +109,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       'POST',
       'queues/:vhost/:queue/extend',
       {
-        about: 'keeps received messages for this time from now',
+        about: 'Extends the leases on received messages to `lease_seconds` from now.',
         body: f.object({ handles: handlesField, lease_seconds: leaseField }),
         answers: settled,
       },
@@ -130,7 +130,7 @@ async function receive(
   propertiesBytesMax: number,
 ) {
   const { count, wait_seconds: waitMilliseconds, lease_seconds: leaseMilliseconds, encoding } = await request.body();
-  if (encoding === 'raw' && count !== 1) throw badRequest('encoding raw goes with one message, so count must be 1');
+  if (encoding === 'raw' && count !== 1) throw badRequest('encoding raw returns a single message, so count must be 1');
   const wanted = {
     queue: queueName(context, vhost, path),
     count,
@@ -154,7 +154,7 @@ async function receive(
     if (length <= propertiesBytesMax) return answer;
     // The message keeps its lease. Released, it would be first again, and stop every raw receiver of the queue.
     throw badRequest(
-      `the properties of the next message have ${length} bytes as a header, more than ${propertiesBytesMax} (http.raw.properties.bytes.max). It returns when its lease ends: receive it with the encoding auto or base64, or settle it with the handle '${first.handle}'`,
+      `the properties of the next message need a header of ${length} bytes, but the limit is ${propertiesBytesMax} (http.raw.properties.bytes.max). The message is requeued when its lease expires: receive it with the encoding auto or base64, or settle it with the handle '${first.handle}'`,
     );
   });
 }

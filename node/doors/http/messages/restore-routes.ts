@@ -30,19 +30,19 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
       'queues/:vhost/:queue/restore',
       {
         about:
-          'stores messages of another broker as they were there, in order. For [`warren migrate`](../protocols/migrate-rabbitmq.md)',
+          'Stores messages from another broker, unchanged and in order. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
         query: {
-          batch: f.about(f.shortText, 'names them, so that a repeated request stores nothing twice'),
-          series: f.optional(f.about(f.shortText, 'they are numbered in it, and may come again in other batches')),
-          first: f.optional(f.about(f.digits(15), 'the number of the first one'), 0),
-          whole: f.about(f.queryFlag, '413 if a full queue could take a part of them'),
+          batch: f.about(f.shortText, 'A name for this batch, so that a retried request does not store duplicates.'),
+          series: f.optional(f.about(f.shortText, 'The name of the sequence in which the messages are numbered. It identifies duplicates across batches.')),
+          first: f.optional(f.about(f.digits(15), 'The sequence number of the first message.'), 0),
+          whole: f.about(f.queryFlag, 'If true, the request fails with 413 when a full queue might accept only part of the batch.'),
         },
         content: { 'application/octet-stream': null },
         answers: { 200: Restored },
       },
       async ({ principal, query, bytes }, { vhost, queue }) => {
         const { batch, series = batch, first } = query;
-        if (batch === '') throw badRequest('batch is missing: a name for these messages');
+        if (batch === '') throw badRequest('batch is missing: specify a name for this batch of messages');
         const record = context.queue(vhost, queue);
         const { name, uid } = record;
         const { alarm } = context.admin;
@@ -51,7 +51,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
         try {
           checkProperties(body, restoredPropertiesBytesMax);
           const messages = readMoved(body, series, first);
-          if (messages === null) throw badRequest('the body is no batch of messages');
+          if (messages === null) throw badRequest('the request body is not a valid batch of messages');
           const isSession = isSessionQueue(name);
           const publishes = messages.map(({ key, properties, body: content, traits }) => ({
             publication: {
@@ -75,7 +75,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
             .catch((error: unknown) => later(error, context.admin, record));
           // A commit drops messages that have no queue, and the caller would then delete their only copies.
           if (context.queue(vhost, name).uid !== uid)
-            throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted meanwhile`);
+            throw new BrokerError('not-found', `queue '${name}' in vhost '${vhost}' was deleted during the request`);
           return ok({ stored: messages.length });
         } finally {
           memory.free(body.length);
@@ -98,7 +98,7 @@ function checkProperties(batch: Buffer, bytesMax: number): void {
   if (hasMoreBesideBodies(batch, bytesMax))
     throw new BrokerError(
       'content-too-large',
-      `the messages have more than ${bytesMax} bytes beside their bodies (http.restore.properties.bytes.max): send smaller batches`,
+      `the messages total more than ${bytesMax} bytes, not counting their bodies (http.restore.properties.bytes.max): send smaller batches`,
     );
 }
 
@@ -116,7 +116,7 @@ async function checkWhole(
   if (second !== undefined) {
     const status = isLimited ? undefined : await admin.queueStatus(queue);
     if (status === undefined || status.isShortOfIds)
-      throw new BrokerError('content-too-large', 'the queue could take only a part of this batch: send smaller ones');
+      throw new BrokerError('content-too-large', 'the queue might accept only part of this batch: send smaller batches');
   } else if (isLimited && overflow === 'reject-publish-dlx') {
     const status = await admin.queueStatus(queue);
     if (status === undefined) throw shardUnavailable(queue.shard);
@@ -137,6 +137,6 @@ const noRoom = ({ name }: QueueRecord, isShortOfIds: boolean) =>
   new BrokerError(
     'too-many-requests',
     isShortOfIds
-      ? `queue '${name}' has taken as many messages as it can within its deduplication window: wait until that has passed`
-      : `queue '${name}' is full, or too small for the next message: consume it, or raise its limit`,
+      ? `queue '${name}' has reached the limit on messages within its deduplication window: wait until the window has passed`
+      : `queue '${name}' is full, or too small for the next message: consume messages from it, or raise its limit`,
   );

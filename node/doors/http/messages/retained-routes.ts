@@ -22,13 +22,13 @@ const userPropertiesMax = 1_000;
 const base64 = f.matching(/^[A-Za-z0-9+/]*={0,2}$/, 'must be base64');
 const retainedBody = f.exactObject({
   topic: f.shortText,
-  payload: f.about(base64, 'in base64; an empty payload deletes an imported message'),
+  payload: f.about(base64, 'The payload in base64. An empty payload deletes a previously imported message.'),
   qos: f.optional(f.wholeNumber(0, 2), 0),
   expiry_seconds: f.optional(f.wholeNumber(0, 2 ** 32 - 1), 0),
   payload_is_text: f.flag,
   content_type: f.optional(f.text),
   response_topic: f.optional(f.text),
-  correlation_data: f.optional(f.about(base64, 'in base64')),
+  correlation_data: f.optional(f.about(base64, 'The correlation data in base64.')),
   user_properties: f.optional(f.list(f.list(f.text, 2, 2, 'strings'), 0, userPropertiesMax, 'pairs'), []),
 });
 type RetainedBody = f.Output<typeof retainedBody>;
@@ -38,7 +38,7 @@ export const retainedRoutes = (context: Context): Route[] => [
     'GET',
     'mqtt-retained/:vhost/import',
     {
-      about: 'returns an imported retained MQTT message. For [`warren migrate`](../protocols/migrate-rabbitmq.md)',
+      about: 'Returns an imported retained MQTT message. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
       query: { topic: f.shortText },
       answers: { 200: ImportedRetained },
     },
@@ -63,7 +63,7 @@ export const retainedRoutes = (context: Context): Route[] => [
     'mqtt-retained/:vhost/import',
     {
       about:
-        'stores a retained MQTT message of another broker, unless a client has retained or deleted one for its topic here. For [`warren migrate`](../protocols/migrate-rabbitmq.md)',
+        'Stores a retained MQTT message from another broker, unless a client has already set or cleared the retained message for that topic in this cluster. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
       body: retainedBody,
       answers: { 200: Restored },
     },
