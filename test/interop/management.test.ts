@@ -212,18 +212,18 @@ describe('the management API', () => {
       ],
     };
     const left = [
-      'policies[0].definition: Warren has no shards-per-node',
-      'policies[1].definition: Warren has no routing-key',
+      'policies[0].definition: Warren does not support shards-per-node',
+      'policies[1].definition: Warren does not support routing-key',
       expect.stringContaining('parameters[0].value.src-uri is missing'),
       expect.stringMatching(/^exchanges\[0\]: unknown exchange type 'x-recent-history'/),
       "queues[1]: unsupported queue type 'rabbit_mqtt_qos0_queue'",
-      'bindings[1]: what it binds is not taken',
+      'bindings[1]: its source or destination cannot be imported',
     ];
     const refused = await ask(1, 'POST', 'definitions', document);
     expect([refused.status, refused.body.reason]).toEqual([
       400,
       expect.stringMatching(
-        /^nothing was changed: policies\[0\].*; parameters\[0\].*; exchanges\[0\].*; \?skip=unsupported takes the rest/,
+        /^nothing was changed: policies\[0\].*; parameters\[0\].*; exchanges\[0\].*; use \?skip=unsupported to skip these items and import the rest/,
       ),
     ]);
     expect((await ask(1, 'GET', 'queues/%2F/taken')).status).toBe(404);
@@ -259,20 +259,20 @@ describe('the management API', () => {
     ['GET', 'nothing', undefined, 404, /no \/api\/nothing/],
     ['GET', 'queues/%', undefined, 400, /invalid percent-encoding/],
     ['POST', 'queues/%2F/orders', {}, 405, /GET, PUT, DELETE/],
-    ['PUT', 'queues/%2F/x', 'no json', 400, /no JSON/],
+    ['PUT', 'queues/%2F/x', 'no json', 400, /not valid JSON/],
     ['PUT', 'queues/%2F/x', '[]', 400, /must be an object/],
     ['PUT', 'queues/%2F/x', { durable: 'yes' }, 400, /queue\.durable must be true or false/],
     ['PUT', 'queues/none/x', {}, 404, /no vhost 'none'/],
     ['PUT', `queues/%2F/${'x'.repeat(256)}`, {}, 400, /longer than 255 bytes/],
     ['PUT', 'queues/%2F/x', { arguments: { 'x-max-length': 'a' } }, 400, /invalid arg 'x-max-length'/],
     ['PUT', 'exchanges/%2F/x', { type: 'odd' }, 400, /unknown exchange type 'odd'/],
-    ['POST', 'exchanges/%2F/amq.default/publish', { payload: 'x' }, 400, /routing_key must be text/],
+    ['POST', 'exchanges/%2F/amq.default/publish', { payload: 'x' }, 400, /routing_key must be a string/],
     [
       'POST',
       'exchanges/%2F/amq.default/publish',
       { routing_key: 'x', payload: 'x', properties: { prio: 1 } },
       400,
-      /no prio/,
+      /unknown field prio/,
     ],
     ['POST', 'exchanges/%2F/none/publish', { routing_key: 'x', payload: 'x' }, 404, /no exchange 'none'/],
     ['POST', 'exchanges/%2F/amq.default/publish', { payload: 'x'.repeat(70_000) }, 413, /http\.body\.bytes\.max/],

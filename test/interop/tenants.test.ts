@@ -373,7 +373,7 @@ test('definitions may have more queues than their limit, and not more than a pre
 
   const more = { vhosts: [{ name: 'unmade' }], queues: [{ ...queues[0], name: 'd' }] };
   expect((await ask(1, 'POST', 'definitions', more)).body.reason).toBe(
-    "nothing was changed: vhost 'full' would have 4 queues, and its limit max-queues is 2",
+    "nothing was changed: vhost 'full' would have 4 queues, but its max-queues limit is 2",
   );
   expect((await ask(1, 'GET', 'vhosts/unmade')).status).toBe(404);
   expect((await ask(1, 'POST', 'definitions', { ...more, parameters: [limit(4)] })).status).toBe(200);

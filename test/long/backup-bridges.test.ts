@@ -89,7 +89,7 @@ test('after a restore each shovel gets its own messages, also those that became 
   await sleep(10_000);
 
   const { code, errors } = await warren(fresh, `restore ${folder}`);
-  expect([code, errors]).toEqual([0, expect.stringContaining("shovel 'far' stays paused")]);
+  expect([code, errors]).toEqual([0, expect.stringContaining("shovel 'far' was restored as paused")]);
   expect((await askApi(fresh.http, 'GET', 'shovels/vhost/%2F/far')).value).toMatchObject({ paused: true });
   for (const words of ['same', 'same --vhost other', 'read']) await warren(fresh, `shovels resume ${words}`);
   await expectBodies(fresh, 'due', numbers(0, 5));

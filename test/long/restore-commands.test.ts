@@ -635,7 +635,7 @@ test('a full restore refuses a cluster whose only messages are delayed by an exc
   await channel.waitForConfirms();
   await connection.close();
   await succeed(own, `backup ${folder}`);
-  expect((await warren(own, `restore ${folder} --force`)).errors).toContain('an exchange that delays has messages');
+  expect((await warren(own, `restore ${folder} --force`)).errors).toContain('a delayed-message exchange has messages');
 });
 
 test('late requests of another command change neither a longer limit nor pending entries', async () => {

@@ -85,7 +85,7 @@ it("the arguments of a shovel's own queue cannot change", async () => {
   await put({ 'x-max-length': 5, 'x-message-ttl': 500 });
   await expect.poll(() => ask('GET', 'shovels/vhost/typed/s')).toMatchObject({ status: 'running' });
   await put({ 'x-message-ttl': 500, 'x-max-length': 5 });
-  await expect(put({ 'x-max-length': 5 })).rejects.toThrow('value.src-queue-args: its queue has');
+  await expect(put({ 'x-max-length': 5 })).rejects.toThrow("value.src-queue-args: the shovel's queue has");
   await ask('DELETE', 'vhosts/typed');
 });
 
@@ -290,7 +290,7 @@ describe.skipIf(hasNoBrowser)('the pages of pushes and shovels', () => {
     await page.getByLabel('Name', { exact: true }).fill('resize');
     await page.getByLabel('Address').fill('nowhere');
     await press('Add push');
-    await page.getByRole('alert').getByText('url must be an address').waitFor();
+    await page.getByRole('alert').getByText('url must be a valid URL').waitFor();
     await page.getByLabel('Address').fill(`${urlOf(404)}?token=1`);
     await press('Add push');
     const row = page.getByRole('row', { name: /resize.*Target down.*Correct the address.*status 404, .* ago/ });

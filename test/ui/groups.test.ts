@@ -31,7 +31,7 @@ describe.skipIf(hasNoBrowser)('the pages of consumer groups', () => {
     await page.getByRole('button', { name: 'Move offsets…' }).click();
     await page.getByLabel('Continue at').fill('soon');
     await page.getByRole('button', { name: 'Move offsets', exact: true }).click();
-    await page.getByRole('alert').getByText('to is "soon", and not earliest, latest').waitFor();
+    await page.getByRole('alert').getByText('to is "soon", but must be earliest, latest').waitFor();
     await page.getByLabel('Continue at').fill('2');
     await page.getByRole('button', { name: 'Move offsets', exact: true }).click();
     await page.getByText('Empty, no members, 8 records behind').waitFor();

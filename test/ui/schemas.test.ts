@@ -69,7 +69,7 @@ describe('a node', () => {
     ['a redirect', 4, /^503 .*status 302/],
     ['a refused login', 5, /^503 .*status 401/],
     ['a long answer', 6, /^503 .*too long/],
-    ['a reference to another path', 7, /^503 .*something else than a schema/],
+    ['a reference to another path', 7, /^503 .*something other than an Avro, Protobuf or JSON schema/],
     ['too many references', 8, /^413 .*100 schemas/],
   ])('stops at %s, and keeps the password secret', async (_, id, expected) => {
     const answer = await schema(id);
@@ -149,7 +149,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
 
     stopRegistry();
     await page.reload();
-    await page.getByText('Value: not decoded: the schema registry cannot be asked').waitFor();
+    await page.getByText('Value: not decoded: the schema registry cannot be queried').waitFor();
     await expectShown(binary);
   });
 });

@@ -67,7 +67,7 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
     await records.getByRole('cell', { name: '0', exact: true }).waitFor();
     await page.getByLabel('Read from').fill('soon');
     await page.getByLabel('Read from').press('Enter');
-    await page.getByRole('alert').getByText("offset is 'soon', and not first, last, next").waitFor();
+    await page.getByRole('alert').getByText("offset is 'soon', but must be first, last, next").waitFor();
     await page.getByRole('main').getByRole('link', { name: 'Topics' }).click();
     await page.getByRole('table', { name: 'Topics' }).getByText('Stream', { exact: true }).waitFor();
   });

@@ -100,7 +100,7 @@ describe.each(queueArgumentRows)('%s', (name, argument) => {
   test('can be set by the policies that change it', () => {
     const { policy } = argument;
     const definition = { 'delayed-retry-min': 1, [name.slice(2)]: value };
-    const isKnown = (isOperator: boolean) => !/is no setting/.test(`${definitionProblem(definition, isOperator)}`);
+    const isKnown = (isOperator: boolean) => !/unknown setting/.test(`${definitionProblem(definition, isOperator)}`);
     const declared: Arguments = argument.of === 'streams' ? { 'x-queue-type': 'stream' } : {};
     const effective = effectiveArguments(declared, { [name.slice(2)]: value as string });
     if (policy === undefined) {

@@ -28,7 +28,7 @@ function fileWith(text: string): string {
 
 it('a push is added, listed, paused, resumed and deleted', async () => {
   expect((await warren(`pushes add p --queue q --url ${plain.url} --concurrency 10`)).out).toBe("push 'p' added\n");
-  expect((await warren('pushes')).out).toMatch(/^p +q +https:\S+ +unknown +0 .*\np: node n1 should run it/m);
+  expect((await warren('pushes')).out).toMatch(/^p +q +https:\S+ +unknown +0 .*\np: node n1 should be running it/m);
   await warren('pushes pause p');
   expect((await warren('pushes show p')).out).toContain('paused: true');
   await warren('pushes resume p');

@@ -130,7 +130,7 @@ test('says what to do with an advanced.config and with a conf.d folder', async (
 test.each([
   ['{"queues": [', /is not valid JSON/],
   ['{"queues": [null, 7, {"name": []}], "policies": "none"}', /queues\[0\]: must be an object/],
-  ['{"error": "not_authorized"}', /there are no definitions/],
+  ['{"error": "not_authorized"}', /no definitions were found/],
   ['[]', /object/],
 ])('%s is rejected with its cause', async (text, cause) => {
   const { code, out, errors } = await check({ 'bad.json': text });

@@ -64,7 +64,7 @@ describe('definitions', () => {
     ['that are empty', '', /the body is empty/],
     ['of spaces', ' \n', /the body is empty/],
     ['that are a list', '[]', /must be an object/],
-    ['that are cut off', text.slice(0, -4), /no JSON/],
+    ['that are cut off', text.slice(0, -4), /not valid JSON/],
     ['in a form without a file', form('b', 'other'), /no field "file"/, 'multipart/form-data; boundary=b'],
     ['in a form without a boundary', form('b', 'file'), /boundary/, 'multipart/form-data'],
   ])('%s are refused, with the reason', async (_, body, reason, type) => {
@@ -88,7 +88,7 @@ describe('definitions', () => {
     ['{"a": [1,], "b": [x]}', 19],
   ])('%s are refused at column %i', async (json, column) => {
     const reading = readDocument(request(json), limits, turns).then(contents);
-    await expect(reading).rejects.toThrow(`is no JSON: line 1, column ${column} `);
+    await expect(reading).rejects.toThrow(`is not valid JSON: line 1, column ${column} `);
   });
 
   it('joined by hand, with a section twice, are read whole', async () => {
@@ -141,27 +141,27 @@ describe('a JSON text read part by part', () => {
     `{${filler},"a":"\\`,
   ])('%s is refused', async (json) => {
     expect(() => JSON.parse(json)).toThrow();
-    await expect(read(json)).rejects.toThrow(/the body is no JSON/);
+    await expect(read(json)).rejects.toThrow(/the body is not valid JSON/);
   });
 });
 
 describe('an error in JSON names line, column and what stands there', () => {
   it.each([
-    ['{"a": [{"b": 1} {"c": 2}]}', "line 1, column 17 has '{' where a comma is missing"],
-    ['{"a": 1 "b": 2}', `line 1, column 9 has '"' where a comma is missing`],
-    ['{"a": {"b" 1}}', "line 1, column 12 has '1' where a colon is missing"],
-    ['{"a": [{"b": }]}', "line 1, column 14 has '}' where a value is missing"],
-    ["{'a': 1}", "line 1, column 2 has ''': names and texts stand in"],
-    ['{"a": [{“b”: 1}]}', "line 1, column 9 has '“': names and texts stand in"],
-    ['{\n  // queues\n  "a": 1}', 'line 2, column 3 has a comment: JSON has none'],
-    ['{"a": [{"b": True}]}', "line 1, column 14 has 'True': values are true, false"],
-    ['{"a": ["^x\\.y$"]}', 'line 1, column 11 has a single backslash in a text'],
-    ['{"a": ["x\n"]}', 'line 1, column 10 has the end of a line in a text'],
+    ['{"a": [{"b": 1} {"c": 2}]}', "line 1, column 17 has '{' where a comma or a matching bracket was expected"],
+    ['{"a": 1 "b": 2}', `line 1, column 9 has '"' where a comma or a matching bracket was expected`],
+    ['{"a": {"b" 1}}', "line 1, column 12 has '1' where a colon was expected"],
+    ['{"a": [{"b": }]}', "line 1, column 14 has '}' where a value was expected"],
+    ["{'a': 1}", "line 1, column 2 has ''': names and strings must be in"],
+    ['{"a": [{“b”: 1}]}', "line 1, column 9 has '“': names and strings must be in"],
+    ['{\n  // queues\n  "a": 1}', 'line 2, column 3 has a comment, which JSON does not allow'],
+    ['{"a": [{"b": True}]}', "line 1, column 14 has 'True': a value must be true, false"],
+    ['{"a": ["^x\\.y$"]}', 'line 1, column 11 has a single backslash in a string'],
+    ['{"a": ["x\n"]}', 'line 1, column 10 has a line break in a string'],
     // Brackets and quotes seem to fit until much later.
-    ['{"a": [{"b": "c}, {"d": 1}], "e": [{"f": "g"}]}', "line 1, column 21 has 'd' where a comma is missing"],
-    ['{"a": [{"b": 1}, {"c": 2]}', "line 1, column 25 has ']' where a comma is missing, or a bracket is wrong"],
-    ['{"a": [{"b": 1}', 'line 1, column 16 has its end, in the middle of a list'],
-    ['// queues\n{}', 'line 1, column 1 has a comment: JSON has none'],
+    ['{"a": [{"b": "c}, {"d": 1}], "e": [{"f": "g"}]}', "line 1, column 21 has 'd' where a comma or a matching bracket was expected"],
+    ['{"a": [{"b": 1}, {"c": 2]}', "line 1, column 25 has ']' where a comma or a matching bracket was expected"],
+    ['{"a": [{"b": 1}', 'line 1, column 16 has the end of the input inside an unclosed list'],
+    ['// queues\n{}', 'line 1, column 1 has a comment, which JSON does not allow'],
     ['{"a": 1} {"b": 2}', "line 1, column 10 has '{' after the end of the JSON"],
   ])('%s', async (json, reason) => {
     const contentsOf = async () => contents(await readDocument(request(json), limits, turns));

@@ -12,12 +12,12 @@ it('fills in defaults, and reads other forms', () => {
 });
 
 it.each([
-  [{ itmes: [] }, 'there is no field itmes: items, urgent and value are possible'],
-  [{ constructor: 1 }, 'there is no field constructor'],
+  [{ itmes: [] }, 'unknown field itmes: the valid fields are items, urgent and value'],
+  [{ constructor: 1 }, 'unknown field constructor'],
   [{}, 'items must be a list of 1 to 2 items'],
   [{ items: [{ key: 'a' }] }, 'value is missing'],
   [{ items: [[]] }, 'items[0] must be an object'],
-  [{ items: [{ key: 'a' }, { key: 'b', sise: 1 }] }, 'items[1] has no sise; it may have key, size'],
+  [{ items: [{ key: 'a' }, { key: 'b', sise: 1 }] }, 'items[1] has an unknown field sise: the valid fields are key, size'],
   [{ items: [{ key: 'ü'.repeat(128) }] }, 'items[0].key is longer than 255 bytes'],
   [{ items: [{ key: 'a', size: 1.5 }] }, 'items[0].size must be a whole number from 1 to 9'],
   [{ items: [{ key: 'a' }], urgent: 'yes' }, 'urgent must be true or false'],

@@ -59,7 +59,7 @@ it('finds the virtual host of a foreign dead-letter queue by its name, and refus
   await api('PUT', 'queues/c1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
   const { body } = await api('GET', 'definitions/c1');
   await api('DELETE', 'vhosts/morgue');
-  expect((await api('POST', 'definitions/c2', body)).body.reason).toMatch(/^nothing was changed.*"morgue"; add it/);
+  expect((await api('POST', 'definitions/c2', body)).body.reason).toMatch(/^nothing was changed.*"morgue", which does not exist; create it/);
   await tenant('morgue');
   await api('POST', 'definitions/c2', body);
   expect((await second('GetQueueAttributes', attributesIn('jobs'))).Attributes.RedrivePolicy).toBe(redrive('morgue'));
@@ -115,7 +115,7 @@ it('leaves out all notes if they would grow without their policy', async () => {
   const policy = JSON.stringify(redrive('g1').replace(/:0+/, ':'));
   const notes = `{"attributes":{"RedrivePolicy":${policy}},"tags":{"a":"${'\ud800'.repeat(80)}"}}`;
   await api('PUT', 'queues/g1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
-  expect((await copy('g1', 'g2')).body.warnings).toEqual([expect.stringContaining('without all attributes')]);
+  expect((await copy('g1', 'g2')).body.warnings).toEqual([expect.stringContaining('without any attributes')]);
   expect(metadata().queue('g2', 'jobs')!.arguments['x-sqs']).toBe('{}');
 });
 

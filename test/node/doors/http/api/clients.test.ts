@@ -241,7 +241,7 @@ describe('nodes that do not answer', () => {
     for (const method of ['GET', 'DELETE'])
       await expect(slow.call(method, name)).rejects.toMatchObject({
         httpStatus: 503,
-        detail: "no connection '1.2.3.4:5 -> 5.6.7.8:9'; without an answer from n2 (slow)",
+        detail: "no connection '1.2.3.4:5 -> 5.6.7.8:9'; no response from n2 (slow)",
       });
   });
 });

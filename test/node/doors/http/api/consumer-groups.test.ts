@@ -240,18 +240,18 @@ describe('a consumer group', () => {
   });
 
   test.each([
-    [{ to: 'soon' }, 'to is "soon", and not earliest, latest, an offset'],
-    [{ to: -1 }, 'may mean the end, the beginning or a step back'],
+    [{ to: 'soon' }, 'to is "soon", but must be earliest, latest, an offset'],
+    [{ to: -1 }, 'a negative offset is ambiguous'],
     [{ to: '2026-02-30' }, 'the calendar has no such time'],
-    [{ to: 1_767_225_600_000 }, 'If it is the time 2026-01-01T00:00:00.000Z'],
-    [{ to: '20261229' }, 'If it is the day 2026-12-29'],
-    [{ to: '1767225600' }, 'If it is the time 2026-01-01T00:00:00.000Z'],
+    [{ to: 1_767_225_600_000 }, 'If you meant the time 2026-01-01T00:00:00.000Z'],
+    [{ to: '20261229' }, 'If you meant the date 2026-12-29'],
+    [{ to: '1767225600' }, 'If you meant the time 2026-01-01T00:00:00.000Z'],
     [{ to: 'latest', dry_run: 'true' }, 'dry_run must be true or false'],
-    [{ to: 'latest', protocol: 'amqp' }, "no reader 'billing'"],
-    [{}, 'to is missing: `earliest`'],
-    [{ to: 'latest', partition: 1 }, 'partition must be a whole number, beside topic'],
-    [{ to: 'latest', topic: 'orders', partition: 7 }, "topic 'orders' has no partition 7: it has 2"],
-    [{ to: 'latest', offset: 7 }, 'there is no field offset'],
+    [{ to: 'latest', protocol: 'amqp' }, "no named reader 'billing'"],
+    [{}, 'to is missing. The new position: `earliest`'],
+    [{ to: 'latest', partition: 1 }, 'partition can only be used together with topic'],
+    [{ to: 'latest', topic: 'orders', partition: 7 }, "topic 'orders' has no partition 7: its partition count is 2"],
+    [{ to: 'latest', offset: 7 }, 'unknown field offset'],
     [{ to: 'latest', topic: 'nothing' }, "no topic 'nothing' in vhost '/'"],
   ])('is not moved by %j', async (body, reason) => {
     const { status, body: answer } = await move('billing', body);
@@ -292,7 +292,7 @@ describe('a named reader of AMQP', () => {
     await places('twin', { to: 1, topic: 'orders', partition: 1 });
     await store('twin', 5);
     const wanted = { to: 2, topic: 'orders', partition: 1 };
-    expect((await move('twin', wanted)).body.reason).toContain('is both a consumer group and a named reader');
+    expect((await move('twin', wanted)).body.reason).toContain('is both a consumer group and a named AMQP reader');
     expect(await places('twin', { ...wanted, protocol: 'kafka' })).toEqual([[1, 2]]);
     expect(await places('twin', { ...wanted, protocol: 'amqp' })).toEqual([[5, 2]]);
   });
@@ -337,7 +337,7 @@ test('a group of Redis is shown with its stream, its topic, and among all groups
     .poll(async () => (await api('GET', 'consumer-groups')).body, { timeout: 10_000 })
     .toContainEqual(expect.objectContaining({ name: group, protocol: 'redis', members: 1, topics: ['jobs'], lag }));
   for (const command of ['show workers', 'delete workers', 'reset workers --to earliest --topic jobs'])
-    expect((await warren(`groups ${command}`)).errors, command).toContain('consumer group of Redis');
+    expect((await warren(`groups ${command}`)).errors, command).toContain('Redis consumer group');
   expect((await warren('streams show jobs')).out).toMatch(/workers +4 +2 +Redis, 2 pending +1/);
   expect((await api('GET', 'topics/%2F/jobs?readers=true')).body.readers).toMatchObject([
     { protocol: 'redis', name: group, members: 1, pending: 2, lag },

@@ -25,7 +25,7 @@ it('refuses to import into a virtual host without a name, instead of into all', 
   const answer = await fetch(`${url}/`, { method: 'POST', headers, body });
   expect([answer.status, await answer.json()]).toEqual([
     400,
-    { error: 'bad_request', reason: "the last name in path '/api/definitions/' is empty" },
+    { error: 'bad_request', reason: "the last segment of path '/api/definitions/' is empty" },
   ]);
 });
 

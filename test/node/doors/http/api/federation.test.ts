@@ -60,11 +60,11 @@ describe.each([
     ['amqp://a:SECRET/@other.test', 'is no URI'],
     ['a:SECRET@other.test', 'is no URI'],
     [[uri, 'amqp://a:SECRET@refused.test/v'], `${field}: it is not allowed`],
-    [[uri, 'amqp://other.test/w'], 'several vhosts'],
+    [[uri, 'amqp://other.test/w'], 'more than one vhost'],
     [[uri, 'amqp://'], 'host'],
     [new Array(17).fill('amqp://other.test'), 'more than 16'],
     [[[uri]], 'must be a URI'],
-    [masked, 'the cluster does not have it'],
+    [masked, 'the cluster has no stored value for it'],
     ['BROKER_URI', 'placeholder'],
   ])('is refused (%#)', (uris, reason) => expectRefusal(define(uris), reason));
 
@@ -95,7 +95,7 @@ describe.each([
       `${masked}&verify=verify_none`,
     ])
       await expectRefusal(define(changed, 'ann'), 'the URI has changed');
-    await expectRefusal(define(masked, 'bob'), "another user's");
+    await expectRefusal(define(masked, 'bob'), 'belongs to another user');
     expect(stored(component)).toBe(first);
   });
 
@@ -108,7 +108,7 @@ describe.each([
 
   it.each(['BROKER_URI', `\${URI}`])('is imported as %s with a warning', async (word) => {
     const { body } = await call('POST', 'definitions', { parameters: [item(component, { ...rest, [field]: word })] });
-    expect(body.warnings).toEqual([expect.stringContaining(`${field}: it is a placeholder`)]);
+    expect(body.warnings).toEqual([expect.stringContaining(`${field}: the URI is a placeholder`)]);
     expect((await get(path)).value[field]).toBe(word);
   });
 });
@@ -129,7 +129,7 @@ describe('a shovel between brokers', () => {
     await expectRefusal(put('shovel', { ...same, 'dest-uri': uri }), 'leads back');
     await expectRefusal(
       put('shovel', { ...same, 'delete-after': 1, 'src-consumer-args': { 'x-stream-offset': 0 } }),
-      'not for the stream',
+      'cannot be used when the source is a stream',
     );
   });
 });
@@ -137,17 +137,17 @@ describe('a shovel between brokers', () => {
 describe('federation', () => {
   it.each<[string, unknown, string]>([
     [upstream, {}, 'uri is missing'],
-    [upstream, { uri: 'amqp:///none' }, "may not use vhost 'none'"],
-    [upstream, { uri: 'amqp://bob@', user: 'ann' }, 'names a second user'],
+    [upstream, { uri: 'amqp:///none' }, "cannot access vhost 'none'"],
+    [upstream, { uri: 'amqp://bob@', user: 'ann' }, 'contains a different user'],
     [upstream, { uri, 'max-hops': 32_768 }, 'max-hops must be'],
     [upstream, { uri, 'trust-user-id': true, user: 'ann' }, 'impersonator'],
     [upstream, { uri, user: 'stranger' }, 'needs permissions'],
-    [upstream, { uri, qeue: 'q' }, 'is queue meant?'],
+    [upstream, { uri, qeue: 'q' }, 'did you mean queue?'],
     [set, { upstream: 'p' }, 'must be a list'],
     [set, new Array(257).fill({}), 'at most 256'],
-    [set, [{ upstream: 'p', uri }], 'has no uri'],
-    [set, [{ upstream: 'p', user: 'guest' }], 'has no user'],
-    [set, [{ queue: 'q' }], 'upstream must be text'],
+    [set, [{ upstream: 'p', uri }], 'unknown field uri'],
+    [set, [{ upstream: 'p', user: 'guest' }], 'unknown field user'],
+    [set, [{ queue: 'q' }], 'upstream must be a string'],
   ])('refuses a faulty %s (%#), which stops no import that skips', async (component, value, reason) => {
     await expectRefusal(put(component, value), reason);
     const { status, body } = await call('POST', 'definitions?skip=unsupported', {
@@ -157,8 +157,8 @@ describe('federation', () => {
   });
 
   it.each<[object, string]>([
-    [{ [upstream]: 'p', [set]: 'all' }, 'exclude each other'],
-    [{ [upstream]: 5 }, 'must be text'],
+    [{ [upstream]: 'p', [set]: 'all' }, 'cannot be used together'],
+    [{ [upstream]: 5 }, 'must be a string'],
     [{ [set]: '' }, 'is empty'],
     [{ [pattern]: '(' }, `${pattern}: `],
   ])('refuses the policy %j, whose other settings an import can take', async (definition, reason) => {
@@ -185,7 +185,7 @@ describe('federation', () => {
     expect((await put(set, [member])).status).toBe(201);
     await setPolicy({ [set]: 'p' });
     await expect.poll(() => get('federation-links')).toHaveLength(2);
-    await expectRefusal(put(set, [{ ...member, expires: 2_000 }]), 'value[0].expires cannot change');
+    await expectRefusal(put(set, [{ ...member, expires: 2_000 }]), 'value[0].expires cannot be changed');
     expect((await put(set, [{ ...member, 'max-hops': 3 }])).status).toBe(204);
   });
 
@@ -310,13 +310,13 @@ it('the arguments of a queue at another broker cannot change', async () => {
   expect((await put(upstream, { uri, expires: 2 })).status).toBe(204);
   await setPolicy({ [upstream]: 'p' });
   await expect.poll(() => get('federation-links')).toHaveLength(2);
-  await expectRefusal(put(upstream, { uri, exchange: 'amq.topic' }), 'value.expires cannot change');
+  await expectRefusal(put(upstream, { uri, exchange: 'amq.topic' }), 'value.expires cannot be changed');
   expect((await put(upstream, { uri, expires: 2, 'queue-type': 'classic' })).status).toBe(204);
   const bound = { ...shovel, 'src-uri': uri, 'src-queue': undefined, 'src-exchange': 'x' };
   setStatuses();
   await put('shovel', bound);
   await expectRefusal(
     put('shovel', { ...bound, 'src-queue-args': { 'x-expires': 1 } }),
-    'src-queue-args cannot change',
+    'src-queue-args cannot be changed',
   );
 });

@@ -129,13 +129,13 @@ describe('a search in a queue', () => {
   });
 
   it.each([
-    ['txt=a', 'there is no parameter txt'],
-    ['header=a&header=b', 'header is given more than once'],
-    ['header==a', 'not NAME or NAME=VALUE'],
+    ['txt=a', 'unknown query parameter txt'],
+    ['header=a&header=b', 'header may be given only once'],
+    ['header==a', 'must be NAME or NAME=VALUE'],
     ['since=5', 'has no unit'],
     ['since=1h&until=2h', 'since must be earlier'],
     ['cursor=1', 'cursor must be'],
-    [`text=${'a'.repeat(251)}`, 'more than 250 bytes'],
+    [`text=${'a'.repeat(251)}`, 'longer than 250 bytes'],
   ])('refuses %s', async (query, reason) => {
     const { status, body } = await world.ask('GET', `deep/find?${query}`);
     expect([status, body.reason]).toEqual([400, expect.stringContaining(reason)]);
@@ -223,10 +223,10 @@ describe('a replay', () => {
     await fill('plain', 1502);
     const ids = await idsOf('plain', '<0>', '<1>', '<1500>');
     const stays = (text: string) => ({ moved: [], not_moved: [{ reason: expect.stringContaining(text) }] });
-    expect(await replay('plain', { ids: [ids[1]] })).toMatchObject(stays('did not die'));
+    expect(await replay('plain', { ids: [ids[1]] })).toMatchObject(stays('was not dead-lettered'));
     expect(await replay('plain', { ids: [ids[2]], to: 'other' })).toMatchObject({ moved: [ids[2]] });
     await world.ask('POST', 'plain/receive', { count: 1, lease_seconds: 3600 });
-    expect(await replay('plain', { ids: [ids[0]], to: 'other' })).toMatchObject(stays('a consumer has it'));
+    expect(await replay('plain', { ids: [ids[0]], to: 'other' })).toMatchObject(stays('a consumer has the message'));
     expect(await bodiesOf('other')).toEqual(['<1500>']);
   });
 

@@ -109,6 +109,6 @@ describe('columns', () => {
 
   it('are limited, with each name counted once', () => {
     expect(JSON.stringify(chosen('name,'.repeat(3000)))).toBe('{"name":"Orders"}');
-    expect(() => chosen('a,b,c,d,e,f')).toThrow(/6 different names, at most 5 are taken \(http\.columns\.max\)/);
+    expect(() => chosen('a,b,c,d,e,f')).toThrow(/6 different names, but the limit is 5 \(http\.columns\.max\)/);
   });
 });

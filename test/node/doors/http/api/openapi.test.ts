@@ -34,7 +34,7 @@ it('shows the plain form of a field, with its bounds and its default', () => {
 it('names the same properties in answers as in requests', () => {
   const all = Object.fromEntries(Object.keys(Properties.entries).map((name) => [name, null]));
   expect(() => check(givenProperties, { ...all, other: null }, 'it')).toThrow(
-    `it has no other; it may have ${Object.keys(all).join(', ')}`,
+    `it has an unknown field other: the valid fields are ${Object.keys(all).join(', ')}`,
   );
 });
 

@@ -26,31 +26,31 @@ describe('a definition', () => {
   });
 
   it.each<[object, string]>([
-    [{ retry_min: 1 }, 'retry_min is unknown: is retry-min meant?'],
-    [{ sealed: '' }, 'has no sealed'],
-    [{ url: undefined }, 'url must be an address'],
+    [{ retry_min: 1 }, 'retry_min is unknown: did you mean retry-min?'],
+    [{ sealed: '' }, 'unknown field sealed'],
+    [{ url: undefined }, 'url must be a URL'],
     [{ concurrency: 1001 }, 'concurrency must be a whole number from 1 to 1000'],
     [{ format: 'lambda', batch: 0 }, 'batch must be'],
-    [{ batch: 2 }, 'batch needs the format lambda'],
+    [{ batch: 2 }, 'batch requires the format lambda'],
     [{ timeout: 901 }, 'timeout must be'],
     [{ 'retry-max': 43_201 }, 'retry-max must be'],
-    [{ 'retry-min': 301 }, 'retry-min is above retry-max'],
+    [{ 'retry-min': 301 }, 'retry-min is greater than retry-max'],
     [{ rate: 0 }, 'rate must be'],
     [{ tries: 0 }, 'tries must be'],
     [{ offset: null }, 'offset must be'],
     [{ paused: 'no' }, 'paused must be'],
-    [{ 'dead-letter-queue': 'q' }, 'dead-letter-queue is the source'],
-    [{ url: 'ftp://target.test' }, 'url must be an address with http'],
-    [{ url: 'http://a:SECRET@target.test' }, 'url must have no user'],
+    [{ 'dead-letter-queue': 'q' }, 'dead-letter-queue is the same as the source'],
+    [{ url: 'ftp://target.test' }, 'url must be a valid URL that starts with http'],
+    [{ url: 'http://a:SECRET@target.test' }, 'url must not contain a user'],
     [{ url: 'http://target.test/#SECRET' }, 'url has a space'],
     [{ headers: { 'a: SECRET': '' } }, 'headers has an invalid name'],
     [{ headers: { a: 'SECRET\r\nb: c' } }, 'headers.a must be one line'],
     [{ headers: { a: '', A: '' } }, 'headers.A is given twice'],
     ...['Host', 'via', 'Webhook-Id', 'warren-handle', 'ce-id'].map((name): [object, string] => [
       { headers: { [name]: '' } },
-      `headers.${name} belongs to`,
+      `headers.${name} is reserved by`,
     ]),
-    [{ ...secret, headers: { authorization: '' } }, 'headers.authorization belongs to the signature'],
+    [{ ...secret, headers: { authorization: '' } }, 'headers.authorization is reserved for the AWS signature'],
     [{ keys: ['SECRET'] }, 'keys[0] must be whsec_'],
     [{ keys: new Array(3).fill(secret.keys[0]) }, 'keys must be a list of at most 2'],
     [{ 'aws-region': 'eu-west-1' }, 'aws-access-key-id is missing'],
@@ -63,14 +63,14 @@ describe('a definition', () => {
 
   it.each([
     [{ queue: 'none' }, "queue: there is no queue or stream 'none'"],
-    [{ queue: 'single' }, 'has a single active consumer'],
-    [{ queue: 't' }, 'one push for each of its streams, t-0, t-1'],
+    [{ queue: 'single' }, 'uses single active consumer'],
+    [{ queue: 't' }, 'one push for each of its streams: t-0, t-1'],
     [{ queue: 's', concurrency: 2 }, 'concurrency: a stream'],
-    [{ tries: 3 }, 'tries is only for streams'],
+    [{ tries: 3 }, 'tries applies only to streams'],
     [{ queue: 's', 'dead-letter-queue': 'none' }, 'dead-letter-queue: there is no queue'],
-    [{ queue: 's', 'dead-letter-queue': 'q', user: 'ann' }, "user: 'ann' needs the permission to write"],
+    [{ queue: 's', 'dead-letter-queue': 'q', user: 'ann' }, "user: 'ann' needs write permission"],
     [{ queue: 's', 'dead-letter-queue': 't-0' }, "dead-letter-queue: 't-0' is a stream"],
-    [{ queue: 't-0', user: 'ann' }, "user: 'ann' needs the permission to read"],
+    [{ queue: 't-0', user: 'ann' }, "user: 'ann' needs read permission"],
     [{ url: 'http://refused.test' }, 'url: it is not allowed'],
   ])('with %j is refused by PUT, and imported with a warning', async (fields, text) => {
     expect(await put({ ...plain, ...fields })).toMatchObject(refusal(text));
@@ -113,7 +113,7 @@ describe('a definition', () => {
   it("is refused from a token that has a user's name", () => {
     const token = { user: 'ann', uid: -1, tags: ['policymaker'] };
     const read = (value: object) => () => world().contexts[0]!.bridges.read(token, item(null), value, 'value');
-    expect(read(plain)).toThrow('is no user of the cluster');
+    expect(read(plain)).toThrow('is not a user stored in the cluster');
     expect(read({ ...plain, user: 'ann' })).toThrow('only an administrator');
   });
 });
@@ -146,9 +146,9 @@ describe('the secrets of a push', () => {
     await put(secret, 'ann');
     const value = await shown('bob');
     expect((await put(value, 'bob')).status).toBe(401);
-    expect(await put({ ...value, user: 'bob' }, 'bob')).toMatchObject(refusal("another user's"));
+    expect(await put({ ...value, user: 'bob' }, 'bob')).toMatchObject(refusal('belongs to another user'));
     for (const url of ['https://other.test/in?(hidden)', 'https://target.test/in', `${value.url}&a`])
-      expect(await put({ ...value, url })).toMatchObject(refusal('the address has changed'));
+      expect(await put({ ...value, url })).toMatchObject(refusal('the URL has changed'));
     expect(await put({ ...value, headers: { constructor: '(hidden)' } })).toMatchObject(refusal('no such secret'));
     for (const [rate, user] of [
       [1, 'ann'],
@@ -175,7 +175,7 @@ describe('the secrets of a push', () => {
     await call('DELETE', 'users/kim');
     expect((await take([item(await shown())])).body.skipped).toEqual([expect.stringContaining("no user 'kim'")]);
     await addUser('kim', 'policymaker');
-    expect(await put(await shown(), 'kim')).toMatchObject(refusal("another user's"));
+    expect(await put(await shown(), 'kim')).toMatchObject(refusal('belongs to another user'));
     expect((await call('POST', 'pushes/%2F/p/resume', {}, 'kim')).status).toBe(204);
     expect((await take(await exported())).body.skipped).toEqual([expect.stringContaining('inactive')]);
     expect(unseal(new KeySealer('secret'), stored()!)?.userUid).toBe(uid);
@@ -186,7 +186,7 @@ describe('the secrets of a push', () => {
     await sealBridgesAnew(cluster(), new KeySealer('next', null, ['secret']), partsOf, quietLog);
     expect(unseal(new KeySealer('next'), stored()!)?.definition).toEqual({ ...secret, user: 'guest' });
     expect(await get('pushes', 'eve')).toMatchObject([{ queue: 'q', url: '(hidden)' }]);
-    expect(await call('POST', 'pushes/%2F/p/pause')).toMatchObject(refusal('another cluster secret'));
+    expect(await call('POST', 'pushes/%2F/p/pause')).toMatchObject(refusal('different cluster secret'));
     expect((await take(await exported())).body.skipped).toEqual([expect.stringContaining('inactive')]);
   });
 });

@@ -35,28 +35,28 @@ describe('the definition of a shovel', () => {
   it.each<[object, string]>([
     [{ 'src-uri': [] }, 'src-uri is missing'],
     [{ 'src-uri': 5 }, 'src-uri must be a URI'],
-    [{ 'src-uri': ['amqp://', 'amqp:///far'] }, 'src-uri names several vhosts'],
-    [{ 'src-uri': 'amqp://ann@', 'dest-uri': 'amqp://bob:SECRET@' }, 'dest-uri names a second user'],
+    [{ 'src-uri': ['amqp://', 'amqp:///far'] }, 'src-uri refers to more than one vhost'],
+    [{ 'src-uri': 'amqp://ann@', 'dest-uri': 'amqp://bob:SECRET@' }, 'dest-uri contains a different user'],
     [{ 'dest-uri': 'amqp:///none' }, "dest-uri: its user 'guest' may not use vhost 'none'"],
-    [{ 'dest-address': 'a' }, 'dest-address is only for AMQP 1.0'],
+    [{ 'dest-address': 'a' }, 'dest-address applies only to AMQP 1.0'],
     [{ 'dest-protocol': 'amqp10' }, 'dest-address is missing'],
     [{ ...toAddress, 'dest-uri': 'amqp://' }, 'dest-uri needs a host'],
-    [{ ...toAddress, 'dest-queue': 'a' }, 'dest-queue is not for AMQP 1.0'],
+    [{ ...toAddress, 'dest-queue': 'a' }, 'dest-queue cannot be used with AMQP 1.0'],
     [{ ...toAddress, 'dest-properties': { subject: 'a' } }, 'dest-properties is not supported'],
-    [{ ...toAddress, 'dest-publish-properties': { priority: 1 } }, 'dest-publish-properties is not for AMQP 1.0'],
+    [{ ...toAddress, 'dest-publish-properties': { priority: 1 } }, 'dest-publish-properties cannot be used with AMQP 1.0'],
     [{ ...toAddress, 'dest-unroutable': 'drop' }, 'dest-unroutable cannot be drop'],
     [{ ...toAddress, 'dest-predeclared': false }, 'dest-predeclared cannot be false'],
     [{ ...fromAddress, 'src-delete-after': 'queue-length' }, 'cannot be queue-length'],
-    [{ ...fromAddress, 'src-consumer-args': { 'x-priority': 1 } }, 'can only have x-stream-offset'],
+    [{ ...fromAddress, 'src-consumer-args': { 'x-priority': 1 } }, 'can only contain x-stream-offset'],
     [{ ...fromAddress, ...toAddress }, 'dest-address leads back'],
     [{ 'src-queue': '' }, 'src-queue is missing'],
     [{ 'src-queue': 'x'.repeat(256) }, 'src-queue is longer'],
     [{ 'src-queue': 'a\nb' }, 'src-queue has a line break'],
-    [{ 'src-queue': 'parts' }, "src-queue: 'parts' is a topic in partitions"],
-    [{ 'src-exchange': 'e' }, 'src-queue and src-exchange exclude'],
-    [{ 'dest-exchange': 'e' }, 'dest-queue and dest-exchange exclude'],
+    [{ 'src-queue': 'parts' }, "src-queue: 'parts' is a partitioned topic"],
+    [{ 'src-exchange': 'e' }, 'src-queue and src-exchange cannot be used together'],
+    [{ 'dest-exchange': 'e' }, 'dest-queue and dest-exchange cannot be used together'],
     [{ 'dest-queue': 'amq.new' }, 'prefix amq. is reserved'],
-    [{ 'dest-queue': 'amq.rabbitmq.reply-to' }, "is Warren's own"],
+    [{ 'dest-queue': 'amq.rabbitmq.reply-to' }, 'is an internal queue'],
     [{ 'dest-queue': '', 'dest-exchange': 'inner' }, "dest-exchange: 'inner' is internal"],
     [{ 'dest-queue': 'q' }, 'dest-queue leads back'],
     [{ ...ofExchange, 'dest-queue': null }, 'dest-exchange leads back'],
@@ -72,14 +72,14 @@ describe('the definition of a shovel', () => {
     [{ 'prefetch-count': true }, 'prefetch-count must be a whole number'],
     [{ 'dest-publish-properties': { priority: 256 } }, 'properties.priority must be'],
     [{ 'dest-publish-properties': { delivery_mode: 3 } }, 'delivery_mode must be 1 or 2'],
-    [{ 'publish-properties': { expiration: '1h' } }, 'expiration must be milliseconds'],
+    [{ 'publish-properties': { expiration: '1h' } }, 'expiration must be a string with a number of milliseconds'],
     [{ 'publish-properties': { headers: { a: 1 } } }, 'headers cannot be set'],
     [{ 'publish-properties': { user_id: 'ann' } }, 'impersonator'],
     [{ 'dest-queue-args': { 'x-max-length': -1 } }, "dest-queue-args: invalid arg 'x-max-length'"],
-    [{ 'src-consumer-args': { 'x-stream-offset': 0 } }, 'x-stream-offset is only for streams'],
+    [{ 'src-consumer-args': { 'x-stream-offset': 0 } }, 'x-stream-offset applies only to streams'],
     [{ 'src-queue': 's', 'src-consumer-args': { 'x-stream-offset': 'soon' } }, 'x-stream-offset must be first'],
     [{ ...ofExchange, 'src-queue-args': { 'x-queue-type': 'stream' } }, 'cannot be a stream'],
-    [{ 'dest-qeue': 'a' }, 'is dest-queue meant?'],
+    [{ 'dest-qeue': 'a' }, 'did you mean dest-queue?'],
     [{ serial: 'a' }, 'serial'],
     [{ 'own-queue': 's' }, 'own-queue'],
     [{ user: 'bob' }, "dest-queue: its user 'bob' may not write"],
@@ -211,7 +211,7 @@ describe('an import', () => {
     expect((await call('POST', 'definitions', definitions)).status).toBe(400);
     expect((await call('POST', 'definitions?skip=unsupported', definitions)).body).toMatchObject({
       skipped: [expect.stringContaining('parameters[1].value.dest-address')],
-      warnings: ["shovel 'p' names no user, and acts as 'ann'"],
+      warnings: ["shovel 'p' does not specify a user, so it runs as 'ann'"],
     });
     await call('POST', 'definitions', { parameters: [item({})] });
     expect(fields().user).toBe('ann');
@@ -221,7 +221,7 @@ describe('an import', () => {
     await api.put({ queue: 'q', url: 'https://target.test/' });
     const parameters = Array.from({ length: 150 }, (_, at) => item({}, `s${at}`));
     expect((await call('POST', 'definitions', { parameters })).body.reason).toContain(
-      'parameters[149]: the cluster may have 150',
+      'parameters[149]: the cluster is limited to 150',
     );
   });
 });

@@ -55,12 +55,12 @@ describe('GET queues/VHOST/STREAM/messages', () => {
   });
 
   test.each([
-    ['s/messages?offset=soon', "offset is 'soon', and not first, last, next, an offset"],
-    ['s/messages?offset=20261229', 'If it is the day 2026-12-29'],
-    ['s/messages?offset=1767225600000', 'If it is the time 2026-01-01T00:00:00.000Z'],
+    ['s/messages?offset=soon', "offset is 'soon', but must be first, last, next, an offset"],
+    ['s/messages?offset=20261229', 'If you meant the date 2026-12-29'],
+    ['s/messages?offset=1767225600000', 'If you meant the time 2026-01-01T00:00:00.000Z'],
     ['s/messages?offset=2026-02-30', 'the calendar has no such time'],
     ['s/messages?offset=first&wait_seconds=500', 'wait_seconds must be a number from 0 to 30'],
-    ['q/messages?offset=first', "queue 'q' is no stream, so its messages have no offsets"],
+    ['q/messages?offset=first', "queue 'q' is not a stream, so its messages have no offsets"],
   ])('refuses %s', async (path, reason) => {
     await world.ask('PUT', 'q', {});
     const { status, body } = await world.ask('GET', path);
@@ -132,9 +132,9 @@ describe('PUT stream/super-streams/VHOST/STREAM', () => {
 
   test.each([
     [{ partitions: 0 }, 'partitions must be from 1 to 1000'],
-    [{ 'binding-keys': 'a,a' }, 'binding-keys must be different texts'],
-    [{ 'binding-keys': 'a', partitions: 1 }, 'give partitions or binding-keys, not both'],
-    [{ replicas: 3 }, 'there is no field replicas'],
+    [{ 'binding-keys': 'a,a' }, 'binding-keys must be a comma-separated list of distinct'],
+    [{ 'binding-keys': 'a', partitions: 1 }, 'specify either partitions or binding-keys, not both'],
+    [{ replicas: 3 }, 'unknown field replicas'],
   ])('refuses %o', async (body, reason) => {
     const answer = await put(body);
     expect([answer.status, answer.body.reason]).toEqual([400, expect.stringContaining(reason)]);

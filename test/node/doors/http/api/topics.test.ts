@@ -151,7 +151,7 @@ describe.each([
     ['an unknown setting', 'new', { settings: { retention: 1 } }, "there is no topic setting 'retention'"],
     ['a line break in the name', 'a%0Ab', {}, 'line break'],
     ['a name that Kafka forbids', 'a%20b', {}, 'use up to 249 letters'],
-    ['an unknown field', 'new', { partition: 1 }, 'there is no field partition'],
+    ['an unknown field', 'new', { partition: 1 }, 'unknown field partition'],
     ['the name of an exchange', 'direct', {}, 'needs the name of an exchange that exists'],
     ['the name of a stream for a partition', 'taken', { partitions: 2 }, "needs the name 'taken-1' for a partition"],
     ['fewer partitions', 'two', { partitions: 1 }, "topic 'two' has 2 partitions"],
@@ -250,7 +250,7 @@ describe.each([
       ],
     });
     expect(body.skipped).toEqual([
-      'parameters[0]: no topic takes these values of compression.type',
+      'parameters[0]: these topic settings have unsupported values: compression.type',
       "parameters[1]: there is no topic 'gone' for these settings",
     ]);
     expect(await topic('old')).toMatchObject({ settings: forEver, retention: { milliseconds: null } });

@@ -70,7 +70,7 @@ describe('an import', () => {
     const { status, body } = await load({ policies, queues: [{ name: 'orders', durable: true }] }, 'definitions/many');
     expect([status, body.reason]).toEqual([
       400,
-      "nothing was changed: vhost 'many' would have 1100 policies, and the limit is 1024",
+      "nothing was changed: vhost 'many' would have 1100 policies, but the limit is 1024",
     ]);
     expect((await ask('GET', 'policies/many')).body).toEqual([]);
     expect((await ask('GET', 'queues/many')).body).toEqual([]);
@@ -91,14 +91,14 @@ describe('an import', () => {
       queues,
     });
     expect(body.skipped).toEqual(
-      ['_comment', 'lavinmq_version', 'extras'].map((name) => `section '${name}': it is unknown`),
+      ['_comment', 'lavinmq_version', 'extras'].map((name) => `section '${name}' is unknown`),
     );
     expect(await found('queues', 'noted')).toBeDefined();
   });
 
   it('refuses a file that has no definitions', async () => {
     const { status, body } = await load({ error: 'bad_request', reason: 'x' });
-    expect([status, body.reason]).toEqual([400, expect.stringMatching(/there are no definitions, .* vhosts, users/)]);
+    expect([status, body.reason]).toEqual([400, expect.stringMatching(/no definitions were found: .* vhosts, users/)]);
   });
 
   it('refuses a misspelt section', async () => {
@@ -108,7 +108,7 @@ describe('an import', () => {
       Exchanges: [{ ...durable, name: 'lost' }],
     });
     expect(body.reason).toMatch(
-      /section 'queue' is unknown: is queues meant\?; section 'Exchanges' .* is exchanges meant/,
+      /section 'queue' is unknown: did you mean queues\?; section 'Exchanges' .* did you mean exchanges/,
     );
   });
 
@@ -116,10 +116,10 @@ describe('an import', () => {
     [
       'bindings',
       { source: 'amq.topic', destination: 'a', routingKey: 'a' },
-      /bindings\[0\]: 'routingKey' .* routing_key meant/,
+      /bindings\[0\]: 'routingKey' .* did you mean routing_key/,
     ],
-    ['queues', { name: 'a', argumets: { 'x-max-length': 1 } }, /queues\[0\]: 'argumets' .* arguments meant/],
-    ['policies', { name: 'a', pattern: '', apply_to: 'queues' }, /policies\[0\]: 'apply_to' .* apply-to meant/],
+    ['queues', { name: 'a', argumets: { 'x-max-length': 1 } }, /queues\[0\]: 'argumets' .* did you mean arguments/],
+    ['policies', { name: 'a', pattern: '', apply_to: 'queues' }, /policies\[0\]: 'apply_to' .* did you mean apply-to/],
   ])('refuses a misspelt field in %s', async (section, item, reason) => {
     expect((await load({ [section]: [{ vhost: '/', ...item }] })).body.reason).toMatch(reason);
   });
@@ -148,7 +148,7 @@ describe('an import', () => {
     expect([refused.status, refused.body.reason]).toEqual([
       400,
       expect.stringMatching(
-        /^nothing was changed: queues\[0\]: inequivalent arg 'x-message-ttl' .*\?skip=unsupported takes the rest/,
+        /^nothing was changed: queues\[0\]: inequivalent arg 'x-message-ttl' .*\?skip=unsupported to skip these items and import the rest/,
       ),
     ]);
     expect(await found('exchanges', 'beside')).toBeUndefined();
@@ -163,7 +163,7 @@ describe('an import', () => {
     const policies = [{ vhost: '/', name: 'behind', pattern: 'a(?<!b)$', definition: { 'max-length': 1 } }];
     const queues = [{ ...durable, name: 'ahead' }];
     expect((await load({ policies, queues })).body.reason).toMatch(
-      /policies\[0\]\.pattern: .*\?skip=unsupported takes the rest/,
+      /policies\[0\]\.pattern: .*\?skip=unsupported to skip these items and import the rest/,
     );
     expect((await load({ policies, queues }, 'definitions?skip=unsupported')).body.imported).toMatchObject({
       queues: 1,
@@ -223,7 +223,7 @@ describe('an import', () => {
     // The hash is MD5, which old files do not name.
     const users = [{ name: 'old', password_hash: Buffer.alloc(20, 1).toString('base64'), tags: 'management' }];
     const refused = await load({ vhosts, users });
-    expect(refused.body.reason).toMatch(/changed: vhosts\[4\]: default_queue_type cannot be delayed; \?skip/);
+    expect(refused.body.reason).toMatch(/changed: vhosts\[4\]: default_queue_type cannot be delayed; use \?skip/);
     expect((await load({ vhosts, users }, 'definitions?skip=unsupported')).body.imported).toMatchObject({
       vhosts: 5,
       users: 1,
@@ -245,7 +245,7 @@ it('an import that the loss of a majority interrupts says how far it came, and t
     expect([status, body.reason]).toEqual([
       503,
       expect.stringMatching(
-        /interrupted after \d+ of 1001 changes\. queues\[\d+\]: .*Import the same again to complete it/,
+        /interrupted after \d+ of 1001 changes\. queues\[\d+\]: .*Import the same definitions again to complete the import/,
       ),
     ]);
     for (const node of [2, 3]) three.cluster.resume(node);

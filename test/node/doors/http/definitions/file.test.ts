@@ -75,7 +75,7 @@ test.each([
 });
 
 test.each<[string, RegExp]>([
-  ['{"queues": [],,}', /^definitions\.file = ".*": the file is no JSON: line 1, column 15 has ','/],
+  ['{"queues": [],,}', /^definitions\.file = ".*": the file is not valid JSON: line 1, column 15 has ','/],
   [
     '{"queues": [{"name": "a"}], "users": [{"name": "b"}]}',
     /nothing was changed: users\[0\].tags must be a list.*; queues\[0\]/,
@@ -102,7 +102,7 @@ test('a cluster with data starts whatever the file says, takes what it can, and 
     expect(log.at(-1)).toEqual([
       'warn',
       { path: file, problem: expect.any(String) },
-      expect.stringMatching(/was not taken/),
+      expect.stringMatching(/was not imported/),
     ]);
   }
   expect(started.map(({ isRefused }) => isRefused)).toEqual([false, false, true, true, true]);

@@ -284,7 +284,7 @@ it.each([
   await api('POST', 'definitions/%2F', { parameters });
   const file = { parameters, policies: [policy(topic, `^${topic}`, '1s')] };
   const { status, body } = await world.ask('POST', '../../definitions/%2F', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${name}' cannot be taken`)]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${name}' cannot be imported`)]);
 });
 
 it('the advice for a hidden stream names no command that would change the topic of its name', async () => {
@@ -303,7 +303,7 @@ it('an existing topic gets no part of its limits without the rest', async () => 
   const value = { 'cleanup.policy': 'compact,delete', 'retention.ms': 'forever' };
   const reasonFor = async (file: object) => (await world.ask('POST', '../../definitions/%2F', file)).body.reason;
   expect(await reasonFor({ parameters: [{ component: 'kafka', name: 'partly', value }] })).toContain(
-    "retention.ms of 'partly' cannot be taken",
+    "retention.ms of 'partly' cannot be imported",
   );
   expect(await reasonFor({ topics: [{ name: 'partly', partitions: 1, config: forEver }] })).toContain(
     "'config' is unknown",
@@ -334,7 +334,7 @@ it.each([
   await api('POST', 'definitions/%2F', inParts('member', [0]));
   const parameters = [...file.parameters, ...inParts(stream, [], '-1').parameters];
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, parameters });
-  expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${stream}' cannot be taken`)]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining(`of '${stream}' cannot be imported`)]);
 });
 
 it('a file is refused that gives an existing stream settings of its own and makes it a partition', async () => {
@@ -344,7 +344,7 @@ it('a file is refused that gives an existing stream settings of its own and make
     ...inParts('torn', [0], '1000'),
     topics,
   });
-  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*settings of its own/)]);
+  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*its own settings/)]);
 });
 
 /** Both streams ask to be partition 0. */
@@ -532,7 +532,7 @@ it('no topic is assembled at an exchange that would give it other defaults than 
   await api('POST', 'definitions/%2F', { exchanges: file.exchanges });
   const exchanges = [{ ...file.exchanges[0], arguments: { 'x-super-stream': true } }];
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, exchanges });
-  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*delete it first/)]);
+  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*delete the exchange first/)]);
 });
 
 it.each([0, 1])('an import is completed whose partition %i was declared with the longest age', async (longest) => {
@@ -599,5 +599,5 @@ it('a policy that limits streams is not imported without a skipped policy, which
 it('policies that limit streams are not imported in several steps', async () => {
   const policies = Array.from({ length: 600 }, (_, i) => policy(`many${i}`, `^${'x'.repeat(400)}`, '1m'));
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { policies });
-  expect([status, body.reason]).toEqual([400, expect.stringContaining('cannot change at once')]);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining('cannot be changed atomically')]);
 });

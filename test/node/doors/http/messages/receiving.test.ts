@@ -65,7 +65,7 @@ it('rejects a raw receive of a message whose properties are too long for a heade
   expect(rejected).toMatchObject({
     status: 400,
     body: {
-      reason: expect.stringMatching(/more than 8192 \(http.raw.properties.bytes.max\).* encoding auto or base64/),
+      reason: expect.stringMatching(/the limit is 8192 \(http.raw.properties.bytes.max\).* encoding auto or base64/),
     },
   });
   const second = await receive({ encoding: 'raw' });
@@ -119,11 +119,11 @@ it.each([
   ['orders/receive', { count: 0 }, 400, 'count must be a whole number from 1 to 1000'],
   ['orders/receive', { wait_seconds: 31 }, 400, 'wait_seconds must be a number of seconds up to 30'],
   ['orders/receive', { lease_seconds: '5' }, 400, 'lease_seconds must be a number of seconds up to 43200'],
-  ['orders/receive', { encoding: 'raw', count: 2 }, 400, 'encoding raw goes with one message'],
+  ['orders/receive', { encoding: 'raw', count: 2 }, 400, 'encoding raw returns a single message'],
   ['nowhere/receive', {}, 404, "no queue 'nowhere' in vhost '/'"],
-  ['orders/ack', {}, 400, 'handles must be a list of 1 to 1000 texts'],
+  ['orders/ack', {}, 400, 'handles must be a list of 1 to 1000 strings'],
   ['orders/ack', { handles: ['?'] }, 400, 'this is no handle of a received message'],
-  ['orders/nack', { handles: ['lease1'], requeue: false, delay_seconds: 1 }, 400, 'delay_seconds goes with neither'],
+  ['orders/nack', { handles: ['lease1'], requeue: false, delay_seconds: 1 }, 400, 'delay_seconds cannot be used when'],
 ])('refuses %s with %j', async (path, body, status, reason) => {
   expect(await world.ask('POST', path, body)).toMatchObject({
     status,
