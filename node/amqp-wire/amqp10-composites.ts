@@ -30,7 +30,7 @@ export function readComposite(value: Value, what: string): Fields {
     const kind = kinds.get(numberOf(value.descriptor) ?? textOf(value.descriptor));
     if (kind !== undefined) return new Fields(kind, value.value);
   }
-  throw new DecodeError(`${what} has no descriptor of AMQP 1.0`);
+  throw new DecodeError(`${what} does not have an AMQP 1.0 descriptor`);
 }
 
 /** An error for which the specification has a condition of its own. */

@@ -147,7 +147,7 @@ export class ServerReader {
         : this.#message === null
           ? FrameType.header
           : FrameType.body;
-    if (type !== due || channel > 1) return this.#break('a frame out of order');
+    if (type !== due || channel > 1) return this.#break('an out-of-order frame');
     if (type === FrameType.method) return this.#method(channel, bytes, start, end);
     this.contentFrames++;
     if (type === FrameType.header) this.#header(bytes, start, end);
@@ -171,7 +171,7 @@ export class ServerReader {
     const tagAt = id === methodId.basicDeliver ? skip(start + 4) : start + 4;
     const keyAt = isReturn ? skip(start + 6) : tagAt + 9;
     const keyEnd = skip(skip(keyAt));
-    if (keyEnd > end) return this.#break('a method that is malformed');
+    if (keyEnd > end) return this.#break('a malformed method');
     const keyBytes = bytes.copy(this.#key, 0, keyAt, keyEnd);
     this.#head = {
       tag: isReturn ? 0 : readU64(bytes, tagAt),
@@ -181,7 +181,7 @@ export class ServerReader {
   }
 
   #header(bytes: Buffer, start: number, end: number): void {
-    if (end - start < contentHeaderFixedBytes + 2) return this.#break('a content header that is cut off');
+    if (end - start < contentHeaderFixedBytes + 2) return this.#break('a truncated content header');
     const { tag, isRedelivered, keyBytes } = this.#head!;
     const bodyBytes = (this.#missing = readU64(bytes, start + 4));
     this.#begunBytes = end - start + bodyBytes;
@@ -207,7 +207,7 @@ export class ServerReader {
   }
 
   #body(bytes: Buffer, start: number, end: number): void {
-    if (end - start > this.#missing) return this.#break('a body that is longer than announced');
+    if (end - start > this.#missing) return this.#break('a body that is longer than its content header specifies');
     const { payload, bodyStart, bodyEnd } = this.#message!;
     if (bodyEnd > bodyStart) bytes.copy(payload, bodyEnd - this.#missing, start, end);
     else this.#diverted?.(bytes.subarray(start, end));

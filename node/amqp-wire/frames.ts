@@ -166,7 +166,7 @@ export class FrameReader {
       const size = readU32(bytes, at + 3);
       if (size <= this.payloadBytesMax) return true;
       if (size <= this.secretBytesMax && type === FrameType.method && bytes.readUInt16BE(at + 1) === 0) return true;
-      this.#break(bytes, at, at, `frame too large, ${size} bytes of payload, at most ${this.payloadBytesMax}`);
+      this.#break(bytes, at, at, `frame too large, ${size} bytes of payload, the limit is ${this.payloadBytesMax}`);
     }
     return false;
   }

@@ -267,7 +267,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
       this.fail(
         new BrokerError(
           'resource-error',
-          'too many bytes of unfinished messages and open transactions (amqp.assembly.bytes.max)',
+          "the connection's incomplete messages and open transactions are too large (amqp.assembly.bytes.max)",
           'connection',
         ),
         0,

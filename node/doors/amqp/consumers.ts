@@ -288,7 +288,7 @@ export class Consumers {
     if (consumer === undefined || !this.#host.cancelNotify) {
       const text =
         `delivery acknowledgement on channel ${this.#channel.number} timed out. Timeout value used: ${milliseconds} ms. ` +
-        'The argument x-consumer-timeout of the consumer or its queue sets it, or the setting consumer.timeout.milliseconds';
+        'To change it, set the x-consumer-timeout argument on the consumer or queue, or the consumer.timeout.milliseconds setting';
       return this.#channel.failAs(0, new BrokerError('precondition-failed', text));
     }
     ended.add(number);

@@ -148,7 +148,7 @@ export class Content implements PublishRequest {
   /** Reads a content header, which may complete the message. */
   header(bytes: Buffer, start: number, end: number): BrokerError | null {
     if (this.#expecting !== Expecting.header) return this.unexpectedFrame();
-    if (end - start < contentHeaderFixedBytes + 2) return new BrokerError('syntax-error', 'content header is cut off');
+    if (end - start < contentHeaderFixedBytes + 2) return new BrokerError('syntax-error', 'content header is truncated');
     const classId = readU16(bytes, start);
     if (classId !== basicClass)
       return new BrokerError(
@@ -200,7 +200,7 @@ export class Content implements PublishRequest {
     if (length > this.bodyBytes - this.#bytesReceived)
       return new BrokerError(
         'frame-error',
-        `content body has more than the ${this.bodyBytes} bytes that its header announced`,
+        `content body is longer than the ${this.bodyBytes} bytes specified in its header`,
       );
     if (length === 0) return null;
     this.#bytesReceived += length;

@@ -195,7 +195,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     if (took >= Slow.millisecondsMin && this.stage === 'running')
       this.#host.rest(Math.min(took, Slow.restMillisecondsMax));
     if (this.heldBytes > this.options.assemblyBytesMax)
-      this.fail(limitExceeded('too many bytes of unfinished messages and transactions (amqp.assembly.bytes.max)'));
+      this.fail(limitExceeded("the connection's incomplete messages and open transactions are too large (amqp.assembly.bytes.max)"));
   }
 
   header(bytes: Buffer): void {
@@ -214,7 +214,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   frame(channel: number, bytes: Buffer, start: number, end: number): void {
     try {
       const decoder = new Decoder(bytes, start, end, this.options.valuesMax);
-      let fields = readComposite(decoder.value(), 'the body of a frame');
+      let fields = readComposite(decoder.value(), 'the frame body');
       // The answer to an attach repeats some of its values, in a later turn.
       if (fields.kind === 'attach')
         fields = readComposite(new Decoder(Buffer.from(bytes.subarray(start, end))).value(), '');
@@ -287,7 +287,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     this.isSole = fields.symbols(8, 'desired-capabilities').includes(soleConnection);
     this.writeBytesMax = Math.min(fields.number(2, 'max-frame-size') || uintMax, options.frameMax);
     if (this.writeBytesMax < frameBytesMin)
-      throw invalidField(`the max-frame-size of open must be at least ${frameBytesMin}`);
+      throw invalidField(`the max-frame-size in the open frame must be at least ${frameBytesMin}`);
     const idleMilliseconds = fields.number(4, 'idle-time-out') ?? 0;
     const clientProperties = (this.#clientProperties = argumentsOf(fields.map(9, 'properties')));
     const info = {
@@ -348,7 +348,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       const refused = outcome.ok ? this.#broker!.renew(outcome.value) : outcome.error;
       if (refused === null) reply({ ok: true, value: undefined });
       else
-        this.#close(new BrokerError('access-refused', "the new token was refused: the node's log says why"), refused);
+        this.#close(new BrokerError('access-refused', "the new token was rejected: see the node's log for the reason"), refused);
     });
   }
 
@@ -444,7 +444,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   /** Answers once the client's messages are back in their queues and its exclusive queues are deleted, because it may check that next. */
   #closedByClient(isOrderly: boolean): void {
     if (this.#broker!.isStoppedByAlarm)
-      return this.fail(limitExceeded('messages that waited for the end of a disk alarm are dropped'));
+      return this.fail(limitExceeded('messages that were waiting for a disk alarm to clear were dropped'));
     this.#owesClose = true;
     this.#setStage('closing');
     this.#leave(() => this.answerClose(), isOrderly);

@@ -122,7 +122,7 @@ export class Consumer implements Role, SourceHost {
   /** The link ends in a later turn, because the broker is in the middle of a delivery. */
   #keepBack(ordinal: number, bytes: number): void {
     if ((this.#unsent ??= []).push(ordinal) > 1) return;
-    const text = `the next message has ${bytes} bytes, and the link's max-message-size is ${this.#bytesMax}`;
+    const text = `the next message is ${bytes} bytes, which exceeds the link's max-message-size of ${this.#bytesMax}`;
     this.link.host.connection.after(0, () => this.link.fail(new ProtocolError('link:message-size-exceeded', text)));
   }
 }

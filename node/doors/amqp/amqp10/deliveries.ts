@@ -76,7 +76,7 @@ export class Deliveries {
   /** Returns the unsettled deliveries of a cancelled consumer. `isForced`: as in `Role.leave`. */
   returnAll(consumer: number, tags: readonly number[], isForced: boolean): void {
     if (isForced && tags.length > 0)
-      this.#transactions.doom('nothing was committed: a link has ended with unsettled messages');
+      this.#transactions.doom('nothing was committed: a link was detached with unsettled messages');
     this.#overdue?.leave(consumer);
     this.#take(tags, 'requeue', this.#runs);
     this.flush();
@@ -103,7 +103,7 @@ export class Deliveries {
 }
 
 const stateOf = (value: Value): Fields | null =>
-  value === null ? null : readComposite(value, 'the state of disposition');
+  value === null ? null : readComposite(value, 'the state in the disposition frame');
 
 /** Null: the state is no outcome yet. */
 function settlementOf(state: Fields | null): Settlement | null {
@@ -111,7 +111,7 @@ function settlementOf(state: Fields | null): Settlement | null {
   if (state.kind === 'accepted') return 'accept';
   if (state.kind === 'released') return 'requeue';
   if (state.kind === 'rejected') return 'discard';
-  if (state.kind !== 'modified') throw invalidField(`the state of disposition is ${state.kind}, which is no outcome`);
+  if (state.kind !== 'modified') throw invalidField(`the state in the disposition frame is ${state.kind}, which is not an outcome`);
   const isFailed = state.flag(0, 'delivery-failed');
   if (state.flag(1, 'undeliverable-here')) return isFailed ? 'abandon' : 'decline';
   return isFailed ? 'reject' : 'requeue';

@@ -59,7 +59,7 @@ export function readFilters(entries: readonly Entry[], host: SessionHost, consum
   for (const [key, filter] of entries) {
     if (filter === null) continue;
     const [name, value] = readFilter(key, filter);
-    if (known.has(name)) throw invalidField(`the source has two filters of the kind ${name}`);
+    if (known.has(name)) throw invalidField(`the source has more than one filter of type ${name}`);
     const test = testOf(name, value, host, consumesQueue);
     if (typeof test === 'string') throw invalidField(`${name}: ${test}`);
     if (name === selector && test !== null) [text, selectorWeight] = [value as string, test.weight ?? 0];
@@ -68,7 +68,7 @@ export function readFilters(entries: readonly Entry[], host: SessionHost, consum
     else if (name !== selector && name !== noLocal) continue;
     known.set(name, [key, filter]);
   }
-  if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} excludes selectors and filters of properties`);
+  if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} cannot be combined with selectors or property filters`);
   const first = [...known.keys()].find((name) => name !== selector && name !== noLocal);
   return {
     streamFeature: first && `the filter ${first}`,
@@ -113,7 +113,7 @@ function testOf(name: string, value: Value, host: SessionHost, consumesQueue: bo
   if (name === properties) return propertiesFilter(value);
   if (name === applicationProperties) return applicationPropertiesFilter(value);
   if (name !== sql && name !== selector) return null;
-  if (typeof value !== 'string') return 'it must be a string';
+  if (typeof value !== 'string') return 'the filter value must be a string';
   if (name === sql) return sqlFilter(value, host.options.selectorLimits, () => host.wall());
   if (value.trim() === '') return null;
   const { selectorLimits: limits, queueSelectorBytesMax: bytesMax } = host.options;

@@ -37,7 +37,7 @@ export function loginOf(
   if (mechanism === undefined)
     return new BrokerError(
       'login-refused',
-      `the mechanism '${name.slice(0, 20)}' is not offered (amqp.login.mechanisms)`,
+      `the SASL mechanism '${name.slice(0, 20)}' is not enabled (amqp.login.mechanisms)`,
     );
   if (mechanism === 'ANONYMOUS') {
     const { anonymousUser: user, anonymousPassword: password } = options;
@@ -46,7 +46,7 @@ export function loginOf(
   if (mechanism === 'EXTERNAL') return { user: nameIn(host.certificate!, options.certificateName), password: null };
   return (
     (response && readCredentials(mechanism, response)) ??
-    new BrokerError('login-refused', `the response for ${mechanism} is not well formed`)
+    new BrokerError('login-refused', `the SASL response for ${mechanism} is malformed`)
   );
 }
 

@@ -122,14 +122,14 @@ export class Incoming implements Role {
     if (bytes <= this.sink.bytesMax) return null;
     return new ProtocolError(
       'link:message-size-exceeded',
-      `a message has more than the ${this.sink.bytesMax} bytes that this link takes`,
+      `the message exceeds this link's size limit of ${this.sink.bytesMax} bytes`,
     );
   }
 
   #take(arrival: Arrival, bytes: Buffer, start: number, end: number, isPrepared = false): void {
     const { connection } = this.#link.host;
     try {
-      if (arrival.format !== 0) throw notImplemented(`the message-format is ${arrival.format}, and only 0 is known`);
+      if (arrival.format !== 0) throw notImplemented(`message-format ${arrival.format} is not supported: use 0`);
       const first = this.sink.firstSection?.(bytes, start) ?? start;
       const message = new ReceivedMessage(bytes, first, end, connection.options);
       const prepare = isPrepared ? null : this.sink.preparationFor?.(message);
@@ -165,7 +165,7 @@ export class Incoming implements Role {
 
 /** Returns the transaction of a transfer frame, or null. */
 export const transactionIn = (transfer: Fields): string | null =>
-  transfer.value(7) === null ? null : transactionOf(readComposite(transfer.value(7), 'the state of transfer'));
+  transfer.value(7) === null ? null : transactionOf(readComposite(transfer.value(7), 'the state in the transfer frame'));
 
 export const transactionOf = (state: Fields): string | null =>
   state.kind === 'transactional-state' ? (state.binary(0, 'txn-id')?.toString('latin1') ?? '') : null;

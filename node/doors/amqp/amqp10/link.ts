@@ -29,7 +29,7 @@ const SettleMode = { unsettled: 0, settled: 1, mixed: 2 } as const;
 
 export const tooManyLinks = ({ linksMax }: { readonly linksMax: number }): Fault =>
   limitExceeded(
-    `a connection has at most ${linksMax} links, and each KiB of an attach or a selector counts as one (amqp.links.max)`,
+    `the connection has reached its limit of ${linksMax} links (amqp.links.max). Each KiB of an attach frame or a selector counts as one link`,
   );
 
 export interface Role {

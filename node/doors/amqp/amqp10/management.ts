@@ -44,7 +44,7 @@ export class Management implements Sink, Role {
 
   attach(link: Link, attach: Fields): void {
     if ((link.isOutgoing ? this.#outgoing : this.#incoming) !== null)
-      throw invalidField(`the pair of links '${link.name}' has this half already`);
+      throw invalidField(`the link pair '${link.name}' already has a link in this direction`);
     if (link.isOutgoing) this.#outgoing = new Outgoing(link);
     link.role = link.isOutgoing ? this : (this.#incoming = new Incoming(link, attach, this));
     link.accept(attach.value(link.isOutgoing ? Attach.source : Attach.target), paired);

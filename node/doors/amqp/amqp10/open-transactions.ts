@@ -80,6 +80,6 @@ export class OpenTransactions {
   find(id: string): Transaction {
     const found = this.byId.get(id);
     if (found !== undefined) return found;
-    throw new ProtocolError('transaction:unknown-id', 'the txn-id names no open transaction of this connection');
+    throw new ProtocolError('transaction:unknown-id', 'the txn-id does not match an open transaction on this connection');
   }
 }

@@ -39,14 +39,14 @@ const firstBytes = 4 * 1024;
 const copiedBytesMax = 64 * 1024;
 
 const full = rejected(
-  new ProtocolError('resource-limit-exceeded', 'a queue is full, and has refused the message', {
+  new ProtocolError('resource-limit-exceeded', 'a queue is full and rejected the message', {
     reason: symbol('maxlen'),
   }),
 );
 const unknown = rejected(
   new ProtocolError(
     'internal-error',
-    'a queue has no majority, and may or may not have the message; or it is too large for a stream',
+    'either a queue has no quorum and may or may not have stored the message, or the message is too large for a stream',
     {
       reason: symbol('unavailable'),
     },
@@ -242,7 +242,7 @@ function publicationFor(destination: Destination, message: ReceivedMessage, mand
   const { address, publication } = destination;
   const routingKey = address.key ?? message.text('subject') ?? '';
   if (publication?.routingKey === routingKey && publication.mandatory === mandatory) return publication;
-  if (!isShort(routingKey)) throw invalidField('the subject is the routing key here, and has more than 255 bytes');
+  if (!isShort(routingKey)) throw invalidField('the subject is used as the routing key, so it cannot be longer than 255 bytes');
   return (destination.publication = publicationOf(address.exchange, routingKey, mandatory));
 }
 

@@ -37,7 +37,7 @@ export const routes: Readonly<Record<string, (call: Call) => void>> = {
   'GET /bindings': listBindings,
   'DELETE /bindings/*': unbind,
   'PUT /auth/tokens': ({ body, connection, reply }) => {
-    if (!Buffer.isBuffer(body)) throw invalidField('the body must be the token, as a binary');
+    if (!Buffer.isBuffer(body)) throw invalidField('the body must be a binary value that contains the token');
     connection.renewToken(body.toString(), reply());
   },
 };
@@ -61,7 +61,7 @@ export function serve(
     (outcome) =>
       outcome.ok ? next(outcome.value) : refuse(outcome.error);
   const route = routes[`${method} ${kind}${segment === undefined ? '' : '/*'}${rest}`];
-  if (route === undefined) return answer(404, `/management has only ${Object.keys(routes).join(', ')}`);
+  if (route === undefined) return answer(404, `/management supports only ${Object.keys(routes).join(', ')}`);
   try {
     route({ backend, connection, part: segment ?? query, body, answer, reply });
   } catch (error) {
@@ -164,7 +164,7 @@ function readParameters(text: string, separator: string) {
 function bindingOf([source, queue, exchange, routingKey = '']: readonly (string | undefined)[]): Binding {
   const name = queue ?? exchange;
   if (source === undefined || name === undefined) throw invalidField('a binding needs a source and a destination');
-  if (!isShort(routingKey)) throw invalidField('the key of a binding has more than 255 bytes');
+  if (!isShort(routingKey)) throw invalidField('the binding key is longer than 255 bytes');
   const destination = { kind: queue === undefined ? 'exchange' : 'queue', name: checked(name) } as const;
   return { source: checked(source), destination, routingKey, arguments: {} };
 }
@@ -175,7 +175,7 @@ function fieldsIn({ body }: Call, what: string, names: readonly string[]): Field
   if (entries === undefined) throw invalidField(`the body must be a map with the fields of ${what}`);
   const unknown = entries.find(([key]) => !names.includes(textOf(key) ?? ''));
   if (unknown !== undefined)
-    throw invalidField(`${what} has no field '${textOf(unknown[0])}', only ${names.join(', ')}`);
+    throw invalidField(`${what} has no field '${textOf(unknown[0])}': the valid fields are ${names.join(', ')}`);
   return new Fields(
     what,
     names.map((name) => entryOf(entries, name) ?? null),
@@ -186,7 +186,7 @@ const nameIn = ({ part }: Call): string => checked(decoded(part));
 
 function checked(name: string): string {
   if (isShort(name) && withoutLineBreaks(name) === name) return name;
-  throw invalidField(`the name '${name.slice(0, 255)}' must have at most 255 bytes, and no line break`);
+  throw invalidField(`the name '${name.slice(0, 255)}' cannot be longer than 255 bytes or contain a line break`);
 }
 
 function decoded(text: string): string {

@@ -107,7 +107,7 @@ export class Session implements LinkHost, ChannelEvents {
     } else
       throw new ProtocolError(
         'illegal-state',
-        `${fields.kind} is not expected on channel ${this.#channel}, which has a session`,
+        `${fields.kind} is not expected on channel ${this.#channel}, which already has a session`,
       );
   }
 
@@ -130,7 +130,7 @@ export class Session implements LinkHost, ChannelEvents {
       // The client has not seen the detach yet.
       const transaction = transactionIn(fields);
       if (transaction !== null)
-        this.transactions.doom('nothing was committed: the link of a message has ended', transaction);
+        this.transactions.doom('nothing was committed: a message was sent on a link that has been detached', transaction);
       return;
     }
     if (link.stage !== 'attached' || !(role instanceof Incoming))
@@ -161,7 +161,7 @@ export class Session implements LinkHost, ChannelEvents {
     const { linksMax } = connection.options;
     const handle = fields.required(Attach.handle, 'handle');
     if (this.#attached.has(handle))
-      throw new ProtocolError('session:handle-in-use', `another link has the handle ${handle}`);
+      throw new ProtocolError('session:handle-in-use', `the handle ${handle} is already in use by another link`);
     // A refused link counts until the client detaches it.
     if (connection.linkCount >= 2 * linksMax) throw tooManyLinks(connection.options);
     const name = fields.text(Attach.name, 'name');
@@ -178,11 +178,11 @@ export class Session implements LinkHost, ChannelEvents {
 
   #giveRole(link: Link, attach: Fields): void {
     if (attach.map(Attach.unsettled, 'unsettled').length > 0)
-      throw notImplemented('the field unsettled of attach must be empty: deliveries end with their link');
+      throw notImplemented('the unsettled field in the attach frame must be empty: deliveries cannot be resumed on a new link');
     const side = link.isOutgoing ? 'source' : 'target';
-    const terminus = readComposite(attach.value(Attach[side]) ?? composite(side), `the ${side} of attach`);
+    const terminus = readComposite(attach.value(Attach[side]) ?? composite(side), `the ${side} in the attach frame`);
     if (terminus.kind === 'coordinator' && !link.isOutgoing) return this.transactions.attachCoordinator(link, attach);
-    if (terminus.kind !== side) throw invalidField(`the ${side} of attach is of the type ${terminus.kind}`);
+    if (terminus.kind !== side) throw invalidField(`the ${side} in the attach frame has the wrong type ${terminus.kind}`);
     if (terminus.text(0, 'address') === managementAddress) return this.#pairOf(link.name).attach(link, attach);
     if (!link.isOutgoing) return attachPublisher(link, attach, terminus, this.transactions, this.#outcomes);
     const consumer = new Consumer(link, attach, this.#deliveries, this.#consumers);

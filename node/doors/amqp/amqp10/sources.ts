@@ -70,7 +70,7 @@ export function attachSource(host: SourceHost, source: Fields): void {
     if (text.startsWith('/exchanges/')) throw invalidField(`the source '${text}' must be /queues/QUEUE`);
     // The end of a refused link's binding could delete its exchange.
     if (filters.streamFeature !== undefined)
-      throw notImplemented(`'${text}' is no stream, and only streams have ${filters.streamFeature}`);
+      throw notImplemented(`'${text}' is not a stream, and only streams support ${filters.streamFeature}`);
     const subscription: Subscription = {
       ...{
         exchange: address.exchange,
@@ -111,7 +111,7 @@ function attachDynamic(
     host.consume(wanted, link.step(next));
   };
   if (!capabilities.includes('rabbitmq:volatile-queue')) return link.declareOwnQueue({}, consume);
-  if (!link.isPresettled) throw invalidField('the snd-settle-mode of a link for direct replies must be settled');
+  if (!link.isPresettled) throw invalidField("a direct reply-to link must use the snd-settle-mode 'settled'");
   consume(directReplyTo);
 }
 

@@ -44,7 +44,7 @@ function queueOf(
   const name = isShared ? linkName.split('|', 1)[0]! : linkName;
   const queue = `jms-${isDurable ? 'durable' : 'shared'}.${client}.${name}`;
   if (!isGlobal && client === '')
-    throw invalidField('a durable or shared subscription needs a container-id, or the capability global');
+    throw invalidField("a durable or shared subscription requires a container-id or the 'global' capability");
   if (isShort(queue) && !/[\r\n]/.test(queue)) return queue;
   return `${cutText(withoutLineBreaks(queue), 200)}~${createHash('sha256').update(queue).digest('base64url')}`;
 }
@@ -99,7 +99,7 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const name = queueOf(link, subscription);
   const binding = bindingOf(link, subscription, name);
   const differs = () =>
-    link.fail(inUse(`the subscription in queue '${name}' has consumers, and another topic, selector or noLocal`));
+    link.fail(inUse(`the subscription in queue '${name}' has consumers with a different topic, selector or noLocal setting`));
   // Of two clients that make the subscription at once, the first binding stays.
   const compare: Reply<readonly Binding[]> = (outcome) => {
     if (!outcome.ok) return reply(outcome);

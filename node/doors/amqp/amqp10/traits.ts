@@ -78,7 +78,7 @@ function delayOf(message: ReceivedMessage, stored: Buffer, start: () => number):
   // A message that ActiveMQ has delivered names its job, and is due.
   if (scheduling !== undefined && property('scheduledJobId') === undefined)
     throw notImplemented(
-      `the property ${scheduling} is for ActiveMQ's scheduler: use setDeliveryDelay, or x-opt-delivery-delay`,
+      `the ActiveMQ scheduler property ${scheduling} is not supported: use setDeliveryDelay or x-opt-delivery-delay`,
     );
   const name = delayNames.find((one) => message.extensions.includes(one));
   const value = name && (name === artemisTime ? property(name) : message.annotation(name));
@@ -87,6 +87,6 @@ function delayOf(message: ReceivedMessage, stored: Buffer, start: () => number):
   if (number === undefined || Number.isNaN(number)) throw invalidField(`${name} must be a number of milliseconds`);
   const delay = Math.ceil(name === deliveryDelay ? number : number - start());
   if (delay > delayMillisecondsMax)
-    throw new BrokerError('precondition-failed', `${name} asks for a delay of over a year`);
+    throw new BrokerError('precondition-failed', `${name} specifies a delay of more than one year`);
   return Math.max(0, delay);
 }

@@ -98,7 +98,7 @@ export class Transactions implements Participant {
     const { transactionValuesMax: max } = connection.options;
     if (connection.transactedValues + values > max)
       throw limitExceeded(
-        `the connection's transactions would have over ${max} keys and values (amqp.transaction.values.max)`,
+        `the connection's open transactions would exceed the limit of ${max} keys and values (amqp.transaction.values.max)`,
       );
     transaction.publishes.push(held);
     transaction.bytes += bytes;
@@ -115,7 +115,7 @@ export class Transactions implements Participant {
     if (unsettled.length === count) return;
     let known = 0;
     while (known < Math.min(count, repeatedMax) && own?.has(from + known)) known++;
-    if (known < count) this.doom('nothing was committed: a delivery was settled or returned before', id);
+    if (known < count) this.doom('nothing was committed: a delivery had already been settled or requeued', id);
   }
 
   /** A delivery has further frames to come, or no longer. */
@@ -135,7 +135,7 @@ export class Transactions implements Participant {
   close(): void {
     for (const transaction of this.joined) {
       const own = transaction.outcomes.get(this)!;
-      transaction.problem ??= 'nothing was committed: a session has ended whose deliveries the transaction settles';
+      transaction.problem ??= 'nothing was committed: the transaction settles deliveries from a session that has ended';
       transaction.outcomes.delete(this);
       returnDeliveries(this, own);
     }
@@ -148,11 +148,11 @@ export class Transactions implements Participant {
     const answer = (outcome: Value) => this.#host.settle(id, id, outcome);
     if (request.kind === 'declare') return answer(this.#declare(link, request));
     if (request.kind !== 'discharge')
-      throw invalidField(`the coordinator takes declare and discharge, not ${request.kind}`);
+      throw invalidField(`the coordinator accepts only declare and discharge, not ${request.kind}`);
     const fails = request.flag(1, 'fail');
     const transaction = this.#take(request.binary(0, 'txn-id')?.toString('latin1') ?? '');
     if (transaction.unfinished.size > 0)
-      transaction.problem ??= 'nothing was committed: a message has not arrived in whole';
+      transaction.problem ??= 'nothing was committed: a message was not received completely';
     const end = (problem: string | null) => {
       if (fails || problem !== null) rollBack(transaction);
       else for (const { answers } of transaction.outcomes.values()) for (const settle of answers) settle();
@@ -181,10 +181,10 @@ export class Transactions implements Participant {
 
   #declare(coordinator: Link, request: Fields): Value {
     if (request.value(0) !== null)
-      throw notImplemented('declare has a global-id, and there are only local transactions');
+      throw notImplemented('only local transactions are supported: remove the global-id from declare');
     const { transactionsMax } = this.#host.connection.options;
     if (this.declared.size >= transactionsMax)
-      throw limitExceeded(`the session has ${transactionsMax} open transactions (amqp.transactions.max)`);
+      throw limitExceeded(`the session has reached its limit of ${transactionsMax} open transactions (amqp.transactions.max)`);
     const transaction = this.#host.connection.transactions.declare(coordinator, this);
     this.#hasDeclared = true;
     return composite('declared', Buffer.from(transaction.id));
@@ -211,5 +211,5 @@ function returnDeliveries({ backend }: Participant, { settlements, answers }: Se
 const inDoubt = (): Fault =>
   new BrokerError(
     'unavailable',
-    'a transaction may have been committed in whole, in part or not at all: a queue is full or has no majority',
+    'the transaction may have been committed fully, partly or not at all: a queue is full or has no quorum',
   );
