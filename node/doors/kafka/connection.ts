@@ -149,7 +149,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.#unreachable.add(address);
     this.#host.warn(
       { node, address },
-      "a Kafka client on another machine was told an address that it cannot reach: set that node's kafka.address",
+      'a remote Kafka client was given a node address that it cannot reach: set kafka.address on that node',
     );
   }
   warnOnce(facts: Readonly<Record<string, string>>, text: string): void {
@@ -198,7 +198,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       if (frame === 'too large') {
         // A client without a login may begin with many records.
         if (this.life === 'opening' && this.#exchange === null) return this.#logInGuest(() => {});
-        return this.#end(`a request of more than ${this.#frames.bytesMax} bytes`);
+        return this.#end(`the request is larger than ${this.#frames.bytesMax} bytes`);
       }
       if (!this.#mayBegin(frame)) {
         this.#held = frame;
@@ -241,7 +241,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     const { handshakeRequestsMax: max } = this.options;
     if (this.#session === null && ++this.#requestsBeforeLogin > max)
       return this.#end(
-        `more than ${max} requests before the login: log in first, or raise kafka.handshake.requests.max`,
+        `the client sent more than ${max} requests before logging in: log in first, or raise kafka.handshake.requests.max`,
       );
     if (this.#isBare && this.#session === null) return this.#takeToken(frame, null);
     this.#endIfMalformed(() => {
@@ -255,7 +255,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       read();
     } catch (error) {
       if (!(error instanceof Malformed)) throw error;
-      this.#end(`a malformed request: ${error.message}`);
+      this.#end(`malformed request: ${error.message}`);
     }
   }
 
@@ -268,7 +268,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     if (!isKnown) {
       // Newer clients begin with a version that this node lacks, and learn here which ones it has.
       if (key === apiVersions.key) this.#answerVersions(ErrorCode.unsupportedVersion, 0, number);
-      else this.#end(`operation ${key} in version ${version}, which this node does not have`);
+      else this.#end(`this node does not support version ${version} of API key ${key}`);
       return null;
     }
     const body = new MessageReader(frame, reader.at, version, this.options.requestItemsMax);
@@ -291,7 +291,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
         return this.#takeToken(saslAuthenticate.request.read(head.reader).authBytes, head);
       default:
         if (this.#session !== null) return this.#run(head);
-        if (this.#exchange !== null) return this.#end('a request before the login');
+        if (this.#exchange !== null) return this.#end('the client sent a request before completing the login');
         this.#logInGuest(() => this.#endIfMalformed(() => this.#run(head)));
     }
   }
@@ -346,7 +346,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     }
     const error = thrown instanceof BrokerError ? thrown : internalError();
     const value = refuse(request, { errorCode: codeOf(error), errorMessage: error.detail });
-    if (value === null) this.#end(`a request that has failed: ${error.detail}`);
+    if (value === null) this.#end(`a request failed: ${error.detail}`);
     else this.#answered(pending, this.#encode(head, api, value));
   }
 
@@ -394,7 +394,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     const refusal = mayBegin ? ErrorCode.unsupportedSaslMechanism : ErrorCode.illegalSaslState;
     const errorCode = exchange === null ? refusal : ErrorCode.none;
     this.#reply(head, saslHandshake as Api<never, unknown>, { errorCode, mechanisms });
-    if (exchange === null) this.#end(`login by ${mechanism.slice(0, 40)}; ${mechanisms.join(', ')} would work`);
+    if (exchange === null) this.#end(`SASL mechanism ${mechanism.slice(0, 40)} is not supported: use one of ${mechanisms.join(', ')}`);
     this.#exchange = exchange;
     // Then the tokens come without heads.
     this.#isBare = head.version === 0 && this.#session === null;
@@ -403,7 +403,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   /** `head`: of the request that has the token; null: it came without. */
   #takeToken(token: Buffer, head: Head | null): void {
     const exchange = this.#exchange;
-    if (exchange === null) return this.#end('a token without a handshake');
+    if (exchange === null) return this.#end('the client sent a SASL token without a SASL handshake');
     let lifetime = 0;
     const answer = (errorCode: ErrorCode, errorMessage: string | null, given: Buffer = nothing) => {
       if (head !== null)
@@ -423,8 +423,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
           if (login !== null) this.#exchange = null;
           lifetime = this.#lifetimeOf(login);
           if (outcome.ok && error === null) return answer(ErrorCode.none, null, outcome.value.token);
-          answer(ErrorCode.saslAuthenticationFailed, 'the login was refused: the log of the node says why');
-          this.#end('the login was refused', error);
+          answer(ErrorCode.saslAuthenticationFailed, "the login was rejected: see the node's log for the reason");
+          this.#end('the login was rejected', error);
         }),
       );
       if (this.#session === null) this.user = exchange.user;
@@ -438,7 +438,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
         welcome(() => {
           const error = outcome.ok ? this.#open(outcome.value) : outcome.error;
           if (error === null) done();
-          else this.#end(error.code === 'login-refused' ? 'a request without a login' : error.detail, error);
+          else this.#end(error.code === 'login-refused' ? 'the client sent a request without logging in' : error.detail, error);
         }),
       ),
     );
@@ -449,7 +449,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     if (this.life !== 'opening' || this.#exchange !== null) return false;
     this.#wait((done) =>
       logInGuest(this.#broker, this.#host.remoteAddress, ({ ok }) =>
-        done(() => (ok ? this.#host.restartHandshake() : this.#end('no login within kafka.handshake.milliseconds'))),
+        done(() => (ok ? this.#host.restartHandshake() : this.#end('the client did not log in within kafka.handshake.milliseconds'))),
       ),
     );
     return true;
@@ -474,7 +474,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     if (this.#session === null) return this.#open(login);
     return login.vhost === this.vhost
       ? this.#session.renew(login.principal)
-      : new BrokerError('not-allowed', `the client is in vhost '${this.vhost}', and its new token names another`);
+      : new BrokerError('not-allowed', `the client is connected to vhost '${this.vhost}', but its new token specifies a different vhost`);
   }
 
   /** Milliseconds after which the client has to log in again; 0: never. */
@@ -512,7 +512,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #end(what: string, error: BrokerError | null = null): void {
     if (this.life === 'closed') return;
     if (error?.code !== 'login-refused')
-      this.#host.warn({ client: this.clientId, what }, 'a client of Kafka is disconnected');
+      this.#host.warn({ client: this.clientId, what }, 'disconnected a Kafka client');
     this.lost(error);
   }
 

@@ -16,7 +16,7 @@ const portsOf = (settings: Settings): DoorPort[] => [
   {
     ...readPort(settings, 'kafka.port', 'kafka.host', 'amqp.host'),
     ...{ protocol: 'kafka', hasTls: false, isPerProcess: true, ...readAddress(settings, 'kafka.address') },
-    ...{ isOptional: true, purpose: "Kafka's clients" },
+    ...{ isOptional: true, purpose: 'Kafka clients' },
   },
   {
     ...readPort(settings, 'kafka.outside.port', 'kafka.host', 'amqp.host'),

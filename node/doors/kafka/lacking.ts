@@ -17,7 +17,7 @@ const unsupported = { errorCode: ErrorCode.unsupportedVersion };
 const explained = {
   ...unsupported,
   errorMessage:
-    'Warren lacks this operation of Kafka. Users and their limits are set by "warren users" and "warren limits"',
+    'Warren does not support this Kafka operation. To manage users and their limits, use "warren users" and "warren limits"',
 };
 
 export const lackingByKey: ReadonlyMap<number, Served> = new Map([

@@ -69,11 +69,11 @@ export const logInGuest = (broker: BrokerApi, remoteAddress: string, reply: Repl
 /** Tells the reader of the log that the client lacks a login. */
 const withoutLogin = (error: BrokerError): BrokerError =>
   error.code === 'login-refused'
-    ? new BrokerError(error.code, `the client sent no SASL login, so it tried to log in as ${guest}: ${error.detail}`)
+    ? new BrokerError(error.code, `the client did not use SASL, so Warren tried to log it in as ${guest}: ${error.detail}`)
     : error;
 
 const malformed = (mechanism: string) =>
-  ({ ok: false, error: new BrokerError('login-refused', `the token is none of ${mechanism}`) }) as const;
+  ({ ok: false, error: new BrokerError('login-refused', `the SASL token is not valid for ${mechanism}`) }) as const;
 const nothing = Buffer.alloc(0);
 const noMore = () => {};
 

@@ -11,7 +11,7 @@ export const standbyGeneration = 0;
 
 /** `type`: the protocol of the members. */
 export const standbyWarning = (type: string): string =>
-  `a consumer waits until all members with group.protocol=${type} have left its group: give all the same protocol`;
+  `a consumer is waiting for all members with group.protocol=${type} to leave its group: use the same group.protocol for all members`;
 
 export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: number): Told | Refused {
   if (epoch > standbyEpoch) return unknownMember;
@@ -29,7 +29,7 @@ export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: numbe
 /** @platformatic/kafka joins again only when it is fenced. */
 export const endStandby = (told: Told | Refused, epoch: number): Told | Refused =>
   told === unknownMember && epoch === standbyEpoch
-    ? { error: ErrorCode.fencedMemberEpoch, message: 'the group has no classic members any more: join again' }
+    ? { error: ErrorCode.fencedMemberEpoch, message: 'the group no longer has members that use the classic protocol: rejoin the group' }
     : told;
 
 export const joinStandby = ({ protocolType, protocols }: Join): Joined => ({

@@ -9,7 +9,7 @@ import type { describeAcls } from '../schemas/topics.ts';
 const noAcls: refuse.Refusal = {
   errorCode: ErrorCode.securityDisabled,
   errorMessage:
-    'Users and their permissions are those of all protocols here: "warren users --help" shows how to change them',
+    'Warren uses the same users and permissions for all protocols instead of Kafka ACLs. To manage them, see "warren users --help"',
 };
 
 export const answerDescribeAcls: HandlerOf<typeof describeAcls> = (_, request) => refuse.describeAcls(request, noAcls);

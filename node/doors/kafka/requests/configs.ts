@@ -29,14 +29,14 @@ export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (c
           errorCode: ErrorCode.none,
           configs: describeSettings(nodeSettings(client), configurationKeys, true),
         };
-      const errorMessage = `a node knows only its own settings, and this is node ${node}`;
+      const errorMessage = `this is node ${node}, and a node can describe only its own settings`;
       return { ...head, errorCode: ErrorCode.invalidRequest, errorMessage };
     }
     if (resourceType !== Resource.topic)
       return {
         ...head,
         errorCode: ErrorCode.invalidRequest,
-        errorMessage: `there are no settings of kind ${resourceType}`,
+        errorMessage: `resource type ${resourceType} is not supported`,
       };
     const topic = client.topics.find(resourceName, 'see');
     if (topic instanceof BrokerError) return { ...head, errorCode: codeOf(topic), errorMessage: topic.detail };
@@ -74,11 +74,11 @@ async function change(
   if (resourceType !== Resource.topic)
     return refuse(
       ErrorCode.invalidRequest,
-      'only topics can be changed: settings of nodes and groups are in the files and variables of the nodes',
+      "only topic settings can be altered: change node and group settings in each node's configuration file or environment variables",
     );
-  if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
+  if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' appears more than once in the request`);
   const [twice] = repeatsIn(changes, nameOf);
-  if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' is named twice`);
+  if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' appears more than once in the request`);
   const topic = client.topics.find(name, 'configure');
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
   const wanted = new Map<string, string | null>();
@@ -89,7 +89,7 @@ async function change(
     else if (operation === Operation.remove) wanted.set(key, null);
     else if (operation === Operation.append) edits.set(key, { operation: 'append', items: text });
     else if (operation === Operation.subtract) edits.set(key, { operation: 'subtract', items: text });
-    else return refuse(ErrorCode.invalidRequest, `there is no operation ${operation} on settings`);
+    else return refuse(ErrorCode.invalidRequest, `unknown config operation ${operation}`);
   }
   const settings = { changes: byName(wanted), edits: byName(edits) };
   const change = { kind: 'configure', name, ...settings, replacesAll, isTrial } as const;

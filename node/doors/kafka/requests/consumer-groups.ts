@@ -54,7 +54,7 @@ function refusalOf({ coordinator }: KafkaClient, request: Heartbeat, version: nu
   if (mistake !== null) return { error: ErrorCode.invalidRequest, message: mistake };
   const { serverAssignor: assignor } = request;
   if (assignor === null || assignors.has(assignor)) return null;
-  const message = `there is no assignor '${assignor}': set group.remote.assignor to ${[...assignors.keys()].join(' or ')}`;
+  const message = `unknown assignor '${assignor}': set group.remote.assignor to ${[...assignors.keys()].join(' or ')}`;
   return { error: ErrorCode.unsupportedAssignor, message };
 }
 
@@ -66,17 +66,17 @@ function mistakeIn(request: Heartbeat, version: number): string | null {
     'group.id': groupId,
     'group.instance.id': instanceId,
     'client.rack': rackId,
-    "the member's id": needsId ? memberId : null,
+    'the member id': needsId ? memberId : null,
   };
   for (const [name, id] of Object.entries(ids)) if (id?.trim() === '') return `${name} must not be empty`;
-  if (epoch < Epoch.away) return `there is no epoch ${epoch}`;
+  if (epoch < Epoch.away) return `invalid member epoch ${epoch}`;
   if (epoch === Epoch.away && instanceId === null)
-    return 'only a member with a group.instance.id can leave for a while';
+    return 'only a member with a group.instance.id can leave temporarily';
   if (epoch !== Epoch.join) return null;
-  if (request.rebalanceTimeoutMs < 0) return 'a member must join with its rebalance timeout';
-  if (request.topicPartitions?.length !== 0) return 'a member must join with an empty list of partitions';
+  if (request.rebalanceTimeoutMs < 0) return 'a joining member must specify a rebalance timeout';
+  if (request.topicPartitions?.length !== 0) return 'a joining member must send an empty partition list';
   return (request.subscribedTopicNames ?? request.subscribedTopicRegex) === null
-    ? 'a member must join with topics or a pattern'
+    ? 'a joining member must subscribe to topics or a pattern'
     : null;
 }
 
@@ -131,13 +131,13 @@ function tellOfClassic({ options }: KafkaClient, group: ClassicGroup, beat: Beat
   if (group.isIdle) return unknownMember;
   return group.protocolType === ofConsumers
     ? tellStandby(beat, options.groups.heartbeatMilliseconds)
-    : { error: ErrorCode.groupIdNotFound, message: "the group's members are no consumers: choose another group.id" };
+    : { error: ErrorCode.groupIdNotFound, message: 'the group is not a consumer group: choose another group.id' };
 }
 
 const messageOf = (error: ErrorCode): string =>
   error === ErrorCode.groupAuthorizationFailed
-    ? "the user needs the permission read on the group's name"
-    : 'this node does not coordinate a group of this name at the moment';
+    ? 'the user needs the read permission on the group name'
+    : 'this node is not currently the coordinator for this group';
 
 const topicsOf = ({ topics }: KafkaClient, some: Iterable<number>) =>
   Array.from(byTopic(some), ([id, partitions]) => ({ id, topicId: encodeTopicId(topics.clusterId, id), partitions }));
@@ -151,10 +151,10 @@ export const answerConsumerDescribe: HandlerOf<typeof consumerGroupDescribe> = a
     const { group } = found;
     // Tools then ask by DescribeGroups.
     if (group.type !== 'consumer' || isMissing(found))
-      return refused(ErrorCode.groupIdNotFound, 'no group of this name has the consumer protocol');
+      return refused(ErrorCode.groupIdNotFound, 'the group does not exist or does not use group.protocol=consumer');
     const members = membersOf(client, group);
     if (members === null)
-      return refused(ErrorCode.topicAuthorizationFailed, 'the group reads topics that the user may not see');
+      return refused(ErrorCode.topicAuthorizationFailed, 'the group consumes topics that the user does not have permission to see');
     return {
       ...{ errorCode: ErrorCode.none, errorMessage: null, groupId, groupState: group.phase, members },
       ...{ groupEpoch: group.generation, assignmentEpoch: group.generation, assignorName: group.assignor },

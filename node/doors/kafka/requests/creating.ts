@@ -61,9 +61,9 @@ export function limitPartitions({ options, topics }: KafkaClient): (partitions: 
 const tooManyPartitions = ({ options }: KafkaClient) =>
   new TopicError(
     ErrorCode.policyViolation,
-    `one request may create ${options.requestPartitionsMax} partitions: send several, or raise kafka.request.partitions.max`,
+    `one request cannot create more than ${options.requestPartitionsMax} partitions: send several requests, or raise kafka.request.partitions.max`,
   );
-const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
+const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' appears more than once in the request`);
 
 /** The cluster places replicas itself. An assignment is therefore met only if every node gets a replica of every partition. */
 function checkAssignments(
@@ -77,10 +77,10 @@ function checkAssignments(
   const named = new Set(assignments.flatMap(({ brokerIds }) => brokerIds));
   const isMalformed = assignments.some(({ brokerIds: ids }) => ids.length === 0 || new Set(ids).size < ids.length);
   if (isMalformed || ![...named].every((node) => topics.hasNode(node)))
-    throw invalid('must name one or more different nodes of the cluster for each partition');
+    throw invalid('must list one or more distinct cluster nodes for each partition');
   if (topics.replicas < topics.countNodes() || assignments.some(({ brokerIds }) => brokerIds.length > topics.replicas))
     throw invalid(
-      `cannot be met: this cluster keeps ${topics.replicas} of every partition, and chooses their nodes itself. Give the number of partitions instead`,
+      `cannot be applied: this cluster has a replication factor of ${topics.replicas} and places replicas automatically. Specify the number of partitions instead`,
     );
 }
 
@@ -99,23 +99,23 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
     const change = newTopic(client, name, partitions, byName(given));
     const existing = client.topics.find(name, 'configure');
     if (!(existing instanceof BrokerError))
-      throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' exists`);
+      throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' already exists`);
     if (existing.code !== 'not-found') throw existing;
     if (assignments.length > 0 && (wanted.numPartitions !== -1 || replicas !== -1))
-      throw new TopicError(ErrorCode.invalidRequest, 'with assignments, partitions and replicas must be -1');
+      throw new TopicError(ErrorCode.invalidRequest, 'the partition count and replication factor must be -1 when a replica assignment is specified');
     const numbers = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b);
     if (numbers.some((number, at) => number !== at))
-      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must count up from 0');
+      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must be numbered consecutively from 0');
     checkAssignments(client, name, assignments);
     if (replicas === 0 || replicas < -1 || replicas > nodes)
       throw new TopicError(
         ErrorCode.invalidReplicationFactor,
-        `${replicas} replicas need as many nodes; there are ${nodes}`,
+        `replication factor ${replicas} is invalid for a cluster size of ${nodes}`,
       );
     if (replicas > client.topics.replicas)
       throw new TopicError(
         ErrorCode.invalidReplicationFactor,
-        `topic '${name}' cannot have ${replicas} replicas: this cluster keeps ${client.topics.replicas} of every partition. Lower the replication factor, or raise the cluster's replication`,
+        `topic '${name}' cannot have ${replicas} replicas: this cluster has a replication factor of ${client.topics.replicas}. Request fewer replicas, or raise the cluster's replication factor`,
       );
     if (!mayAdd(partitions)) throw tooManyPartitions(client);
     await changeTopic(client, { ...change, isTrial: validateOnly });
@@ -155,7 +155,7 @@ export const answerDeleteTopics: HandlerOf<typeof deleteTopics> = async (client,
       name,
       topicId,
       errorCode: ErrorCode.invalidRequest,
-      errorMessage: 'give either the name or the id of a topic',
+      errorMessage: 'specify either the topic name or the topic id',
     };
   });
   return { throttleTimeMs: noPause, responses: await answers };
@@ -198,7 +198,7 @@ export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async 
     if (added > 0 && assigned > 0 && assigned !== added)
       throw new TopicError(
         ErrorCode.invalidReplicaAssignment,
-        `${added} new partitions need as many assignments, and not ${assigned}`,
+        `the number of replica assignments (${assigned}) must equal the number of new partitions (${added})`,
       );
     checkAssignments(client, name, assignments ?? []);
     if (!mayAdd(added)) throw tooManyPartitions(client);

@@ -108,7 +108,7 @@ async function askCoordinators(client: KafkaClient, groups: readonly FetchedGrou
       // All clients ask again on a new connection.
       if (offsets === null)
         throw new EndConnection(
-          'a request for offsets that no coordinator has answered within kafka.coordinator.milliseconds',
+          'no coordinator responded to an offset request within kafka.coordinator.milliseconds',
         );
       one.offsets = offsets;
       // The rest of a long list keeps its errors.

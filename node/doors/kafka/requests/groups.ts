@@ -29,7 +29,7 @@ const lookMilliseconds = 50;
 export const groupOperations = (1 << 3) | (1 << 6) | (1 << 8);
 const firstWithNullProtocol = 7;
 const noRoom =
-  'consumer groups and transactions need 16 streams in the virtual host: delete some queues, or raise its limit max-queues';
+  "consumer groups and transactions need 16 streams in the virtual host: delete some queues, or raise the virtual host's max-queues limit";
 
 /** Finds a group for its client, or the error. */
 export async function groupFor(client: KafkaClient, name: string, terms?: FindTerms): Promise<Found | ErrorCode> {
@@ -71,7 +71,7 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (
     return {
       ...nowhere,
       errorCode: ErrorCode.coordinatorNotAvailable,
-      errorMessage: 'no node coordinates the group or transactional id at the moment',
+      errorMessage: 'no coordinator is currently available for the group or transactional id',
     };
   };
   const names = version < 4 ? [key] : coordinatorKeys;
@@ -106,7 +106,7 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
   const { groupProtocolsMax: max } = client.options;
   if (protocols.length > max)
     throw new EndConnection(
-      `a member with more than ${max} protocols: offer fewer, or raise kafka.group.protocols.max`,
+      `a group member offered more than ${max} protocols: offer fewer, or raise kafka.group.protocols.max`,
     );
   const answer = (joined: Pick<Joined, 'error'> & Partial<Joined>) => ({
     throttleTimeMs: noPause,
@@ -210,7 +210,7 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (
       return {
         ...empty,
         errorCode: ErrorCode.groupIdNotFound,
-        errorMessage: 'the group has the consumer protocol',
+        errorMessage: 'the group uses group.protocol=consumer, not the classic protocol',
         groupState: 'Dead',
       };
     if (found.group.type !== 'classic' || isMissing(found))

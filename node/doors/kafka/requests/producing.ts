@@ -39,16 +39,16 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
   corrupt: { errorCode: ErrorCode.corruptMessage, errorMessage: 'the batch does not match its checksum' },
   'old-format': {
     errorCode: ErrorCode.unsupportedForMessageFormat,
-    errorMessage: 'the records have the format of Kafka before 0.11: use a newer client',
+    errorMessage: 'record formats older than Kafka 0.11 are not supported: use a newer client',
   },
-  invalid: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch contradicts itself' },
+  invalid: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch has inconsistent fields' },
   packing: {
     errorCode: ErrorCode.invalidRecord,
-    errorMessage: 'the records cannot be unpacked with the codec that their batch names',
+    errorMessage: 'the records cannot be decompressed with the codec that the batch specifies',
   },
   'too-large': {
     errorCode: ErrorCode.messageTooLarge,
-    errorMessage: 'the batch is too large to unpack: send smaller batches, or raise kafka.unpacked.bytes.max',
+    errorMessage: 'the batch is too large to decompress: send smaller batches, or raise kafka.unpacked.bytes.max',
   },
   'too-many': {
     errorCode: ErrorCode.messageTooLarge,
@@ -60,17 +60,17 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
   },
   records: {
     errorCode: ErrorCode.invalidRecord,
-    errorMessage: 'the records are damaged, or not as many as their batch says',
+    errorMessage: "the records are corrupt, or their number does not match the batch's record count",
   },
-  places: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the offsets of the records must count up from 0' },
+  places: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the record offsets in a batch must be consecutive and start at 0' },
   time: {
     errorCode: ErrorCode.invalidTimestamp,
-    errorMessage: 'the time of a record is beyond 2^53: it must be in milliseconds since 1970',
+    errorMessage: 'a record timestamp is larger than 2^53: timestamps must be in milliseconds since 1970',
   },
   untimely: {
     errorCode: ErrorCode.invalidTimestamp,
     errorMessage:
-      "the time of a record is too far from the node's: see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms",
+      "a record timestamp is too far from the node's clock: see the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms",
   },
   keyless: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the topic is compacted, so each record needs a key' },
 };
@@ -78,28 +78,28 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
 const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> = {
   'out-of-order': {
     errorCode: ErrorCode.outOfOrderSequence,
-    errorMessage: 'earlier records of this producer are missing',
+    errorMessage: 'the batch is out of sequence: earlier records from this producer are missing',
   },
-  'old-epoch': { errorCode: ErrorCode.invalidProducerEpoch, errorMessage: 'the producer has begun again since' },
+  'old-epoch': { errorCode: ErrorCode.invalidProducerEpoch, errorMessage: 'the batch has an old producer epoch: the producer has been reinitialized' },
   'not-open': {
     errorCode: ErrorCode.invalidTxnState,
-    errorMessage: 'the producer has an open transaction, and the batch is in none',
+    errorMessage: 'the producer has an open transaction, but the batch is not transactional',
   },
   'too-many-producers': {
     errorCode: ErrorCode.notEnoughReplicas,
-    errorMessage: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
+    errorMessage: 'too many idempotent producers have written in the last 15 minutes: reuse producers instead of creating new ones',
   },
-  'no-room': { errorCode: ErrorCode.notEnoughReplicas, errorMessage: 'a disk of the cluster is nearly full' },
+  'no-room': { errorCode: ErrorCode.notEnoughReplicas, errorMessage: 'a disk in the cluster is nearly full' },
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
-    errorMessage: 'too many batches of closed connections wait for the rate limit of the user or virtual host',
+    errorMessage: "too many batches from closed connections are waiting because of the user's or virtual host's rate limit",
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,
-    errorMessage: 'the partition has no majority of its replicas at the moment',
+    errorMessage: 'the partition currently has no quorum',
   },
-  unknown: { errorCode: ErrorCode.requestTimedOut, errorMessage: 'no majority has confirmed the batch in time' },
-  refused: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch was refused' },
+  unknown: { errorCode: ErrorCode.requestTimedOut, errorMessage: 'the batch was not confirmed by a quorum in time' },
+  refused: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch was rejected' },
   gone: { errorCode: ErrorCode.unknownTopicOrPartition, errorMessage: 'the partition was deleted' },
 };
 
@@ -111,9 +111,9 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
   const transactional = id === null ? null : { id, version };
   const refusal: Refusal | null =
     version < produceSince
-      ? { errorCode: ErrorCode.unsupportedVersion, errorMessage: 'this version of the request is too old' }
+      ? { errorCode: ErrorCode.unsupportedVersion, errorMessage: 'this version of the Produce request is no longer supported' }
       : acks < -1 || acks > 1
-        ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, and not ${acks}` }
+        ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, not ${acks}` }
         : transactional && idRefusal(client, transactional.id);
   const answers = await mapTopics(client, topicData, 'write', async ({ name, partitionData }, topic) => {
     const stored = client.turns.map(partitionData, async ({ index, records }) =>
@@ -129,7 +129,7 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
     .flatMap(({ partitionResponses }) => partitionResponses)
     .find(({ errorCode }) => errorCode !== ErrorCode.none);
   if (failed !== undefined)
-    throw new EndConnection(`records without acknowledgement were refused: ${failed.errorMessage}`);
+    throw new EndConnection(`records sent with acks=0 were rejected: ${failed.errorMessage}`);
   return null;
 };
 
@@ -151,7 +151,7 @@ function answerFor(index: number, outcome: Refused | Stored) {
 /** A kafkajs that takes this node for another one leaves out its records, and reports them as stored unless the answer has an error. */
 function refuseEmpty(client: KafkaClient) {
   const errorMessage =
-    'a Kafka client has sent a Produce without records. If it is kafkajs and its sends fail, restart it';
+    'a Kafka client sent a Produce request without records. If the client is kafkajs and its sends fail, restart it';
   client.warnOnce({ clientId: client.clientId }, errorMessage);
   return { name: '', partitionResponses: [answerFor(-1, { errorCode: ErrorCode.notLeader, errorMessage })] };
 }
@@ -173,12 +173,12 @@ function store(
       errorCode: ErrorCode.unknownTopicOrPartition,
       errorMessage: `topic '${topic.name}' has no partition ${number}`,
     };
-  if (records === null) return { errorCode: ErrorCode.invalidRecord, errorMessage: 'there are no records' };
+  if (records === null) return { errorCode: ErrorCode.invalidRecord, errorMessage: 'the request contains no records for the partition' };
   const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = client.topics.batchRules(topic);
   if (records.length > bytesMax)
     return {
       errorCode: ErrorCode.messageTooLarge,
-      errorMessage: `a batch of topic '${topic.name}' may have ${bytesMax} bytes at most (max.message.bytes)`,
+      errorMessage: `a batch for topic '${topic.name}' cannot be larger than ${bytesMax} bytes (max.message.bytes)`,
     };
   const checksTimes = !hasAppendTime && Number.isFinite(Math.min(beforeMax, afterMax));
   const now = hasAppendTime || checksTimes ? Math.floor(client.wall()) : -1;
@@ -191,7 +191,7 @@ function store(
   if (transactional !== null) return appendInTransaction(client, transactional, partition, records, appendTime);
   return {
     errorCode: ErrorCode.transactionalIdAuthorizationFailed,
-    errorMessage: 'the batch is transactional, and its request has no transactional id',
+    errorMessage: 'the batch is transactional, but the request has no transactional id',
   };
 }
 

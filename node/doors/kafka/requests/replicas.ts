@@ -12,11 +12,11 @@ import { mapTopics } from './lists.ts';
 const success = { throttleTimeMs: noPause, errorCode: ErrorCode.none, errorMessage: null };
 const noElection = {
   errorCode: ErrorCode.electionNotNeeded,
-  errorMessage: 'the cluster elects and spreads leaders itself',
+  errorMessage: 'the cluster elects and balances leaders automatically',
 };
 const noMove = {
   errorCode: ErrorCode.invalidReplicaAssignment,
-  errorMessage: 'the cluster places and moves replicas itself',
+  errorMessage: 'the cluster places and moves replicas automatically',
 };
 const noCancel = {
   errorCode: ErrorCode.noReassignmentInProgress,

@@ -38,6 +38,6 @@ function compile(text: string, sizeMax: number): RE2JS | string {
   try {
     return patternSizeProblem([text], sizeMax, 'kafka.group.pattern.size.max') ?? RE2JS.compile(text);
   } catch (error) {
-    return `the pattern '${text}' is not in the syntax of RE2: ${(error as Error).message}`;
+    return `the pattern '${text}' is not a valid RE2 regular expression: ${(error as Error).message}`;
   }
 }

@@ -26,7 +26,7 @@ const fencedSince = { initProducerId: 4, others: 2 };
 /** The first version of TxnOffsetCommit with error 120. */
 const abortableSince = 4;
 const tooManyOffsets =
-  'there are too many offsets: see kafka.transaction.partitions.max and kafka.transaction.rows.max';
+  'the transaction has too many offsets: see kafka.transaction.partitions.max and kafka.transaction.rows.max';
 
 const producerOf = (id: string, producerId: bigint, epoch: number): TransactionalProducer => ({
   id,
@@ -56,7 +56,7 @@ export const answerInitProducerId: HandlerOf<typeof initProducerId> = async (cli
   const limits = client.options.transactions;
   if (timeout <= 0 || timeout > limits.millisecondsMax) {
     const allowed = `1 to ${limits.millisecondsMax} (kafka.transaction.milliseconds.max)`;
-    reportRefusal(client, id, `transaction.timeout.ms is ${timeout}, and must be ${allowed}`);
+    reportRefusal(client, id, `transaction.timeout.ms is ${timeout}, but must be from ${allowed}`);
     return refuse.withoutProducer({ errorCode: ErrorCode.invalidTransactionTimeout });
   }
   const held = producerId === -1n ? null : { producer: producerText(producerId), epoch };
@@ -153,7 +153,7 @@ export const answerEndTxn: HandlerOf<typeof endTxn> = async (client, request, ve
     : client.steps.end(producer, request.committed));
   if (ended === 'late')
     throw new EndConnection(
-      `an EndTxn for '${producer.id}' that may belong to an earlier transaction. It counts if the client repeats it on a new connection`,
+      `an EndTxn request for '${producer.id}' may belong to an earlier transaction. It will be applied if the client retries it on a new connection`,
     );
   if (typeof ended !== 'string') return granted(ended);
   return refuse.withoutProducer(refusalOf(client, producer.id, ended, version >= fencedSince.others));

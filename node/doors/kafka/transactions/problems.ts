@@ -8,29 +8,29 @@ import type { Refusal } from '../refusals.ts';
 const limit = ErrorCode.policyViolation;
 
 const errors: Readonly<Record<Problem, readonly [ErrorCode, string]>> = {
-  'unknown-producer': [ErrorCode.invalidProducerIdMapping, 'the transactional id is not known with this producer id'],
+  'unknown-producer': [ErrorCode.invalidProducerIdMapping, 'the producer id is not assigned to this transactional id'],
   fenced: [
     ErrorCode.invalidProducerEpoch,
     'a newer producer has this transactional id, or the transaction has timed out or was aborted by an administrator',
   ],
-  invalid: [ErrorCode.invalidTxnState, 'the partition is in no open transaction of this producer'],
-  busy: [ErrorCode.concurrentTransactions, 'the previous transaction is still ending'],
-  'not-coordinator': [ErrorCode.notCoordinator, 'another node coordinates the transactional id'],
-  unavailable: [ErrorCode.coordinatorNotAvailable, 'the transaction has no majority of its replicas at the moment'],
+  invalid: [ErrorCode.invalidTxnState, 'the partition is not part of an open transaction of this producer'],
+  busy: [ErrorCode.concurrentTransactions, 'the previous transaction is still being completed'],
+  'not-coordinator': [ErrorCode.notCoordinator, 'another node is the coordinator for this transactional id'],
+  unavailable: [ErrorCode.coordinatorNotAvailable, "the transaction's replicas currently have no quorum"],
   'too-many-ids': [limit, 'too many transactions are open: raise kafka.transaction.ids.max'],
   'too-many-partitions': [limit, 'the transaction has too many partitions: raise kafka.transaction.partitions.max'],
   'too-many-rows': [
     limit,
-    'the streams keep too many open and aborted transactions: delete old records, or raise kafka.transaction.rows.max',
+    'the streams are tracking too many open and aborted transactions: delete old records, or raise kafka.transaction.rows.max',
   ],
   'redis-groups': [
     limit,
-    'a stream with consumer groups of Redis takes no transactions: XGROUP DESTROY removes a group',
+    'a stream with Redis consumer groups does not support transactions: remove the groups with XGROUP DESTROY',
   ],
 };
 
 export const reportRefusal = (client: KafkaClient, id: string, reason: string): void =>
-  client.warnOnce({ id, reason }, 'a transaction of a Kafka client is refused');
+  client.warnOnce({ id, reason }, 'rejected a Kafka transaction');
 
 /** Most answers have no place for the text, so the node's log gets that of a limit. `knowsFenced`: the request's version has error 90. */
 export function refusalOf(client: KafkaClient, id: string, problem: Problem, knowsFenced = false): Refusal {
@@ -56,13 +56,13 @@ export function writeRefusalOf(
 export function idRefusal(client: KafkaClient, id: string): Refusal | null {
   const { idBytesMax } = client.options.transactions;
   if (id === '' || Buffer.byteLength(id) > idBytesMax) {
-    const errorMessage = `a transactional id must have 1 to ${idBytesMax} bytes (kafka.transaction.id.bytes.max)`;
+    const errorMessage = `a transactional id must be 1 to ${idBytesMax} bytes long (kafka.transaction.id.bytes.max)`;
     reportRefusal(client, id.slice(0, idBytesMax), errorMessage);
     return { errorCode: ErrorCode.invalidRequest, errorMessage };
   }
   const refused = client.transactions.refusal(id);
   if (refused === null) return null;
   const hint =
-    refused.code === 'precondition-failed' ? '' : 'a transactional id takes the right of an exchange with its name: ';
+    refused.code === 'precondition-failed' ? '' : 'a transactional id requires the write permission on an exchange of the same name: ';
   return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: hint + refused.detail };
 }

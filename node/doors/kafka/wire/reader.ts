@@ -71,7 +71,7 @@ export class MessageReader {
   count(): number {
     const count = this.#length(false);
     // Each element takes a byte at least.
-    if (count < -1 || count > this.#bytes.length - this.#at) throw new Malformed('a list is longer than the request');
+    if (count < -1 || count > this.#bytes.length - this.#at) throw new Malformed('an array is longer than the request');
     this.#countItems(Math.max(0, count));
     return count;
   }
@@ -94,21 +94,21 @@ export class MessageReader {
     this.#items += count;
     if (this.#items > this.#itemsMax)
       throw new Malformed(
-        `its lists have more than ${this.#itemsMax} entries, of which a text over ${usualTextBytesMax} bytes takes ${itemsPerLongText}: send fewer, or raise kafka.request.items.max`,
+        `the request has more than ${this.#itemsMax} array entries (a string over ${usualTextBytesMax} bytes counts as ${itemsPerLongText}): send fewer, or raise kafka.request.items.max`,
       );
   }
 
   #varint(): number {
     const reader = new VarintReader(this.#bytes, this.#at);
     const value = reader.unsigned();
-    if (reader.failed) throw new Malformed('a number does not end');
+    if (reader.failed) throw new Malformed('a varint is not terminated');
     this.#at = reader.at;
     return value;
   }
 
   #step(length: number): number {
     const at = this.#at;
-    if (length < 0 || length > this.#bytes.length - at) throw new Malformed('it ends too early');
+    if (length < 0 || length > this.#bytes.length - at) throw new Malformed('the request is truncated');
     this.#at = at + length;
     return at;
   }

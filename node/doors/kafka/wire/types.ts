@@ -72,7 +72,7 @@ export const nullableText: Type<string | null> = {
     const value = reader.text();
     // Bytes that are no UTF-8 have become three each.
     if (value !== null && 3 * value.length > textBytesMax && Buffer.byteLength(value) > textBytesMax)
-      throw new Malformed(`a text has more than ${textBytesMax} bytes`);
+      throw new Malformed(`a string is longer than ${textBytesMax} bytes`);
     return value;
   },
   write: (writer, value) => {
@@ -86,7 +86,7 @@ export const nullableText: Type<string | null> = {
 const present = <T>(type: Type<T | null>): Type<T> => ({
   read: (reader) => {
     const value = type.read(reader);
-    if (value === null) throw new Malformed('a value is null that must not be');
+    if (value === null) throw new Malformed('a non-nullable field is null');
     return value;
   },
   write: (writer, value) => type.write(writer, value),

@@ -53,7 +53,7 @@ export interface Told extends Pick<Refused, 'warning'> {
 
 export const unknownMember: Refused = {
   error: ErrorCode.unknownMemberId,
-  message: 'the group has no such member, or has given its partitions to others: join again',
+  message: 'the member is not in the group, or its partitions have been reassigned: rejoin the group',
 };
 
 /** Clients ask again after this error, and show nothing. */
@@ -171,7 +171,7 @@ export class ConsumerGroup {
     const error = await this.#save();
     if (error === ErrorCode.none) return answer;
     const isFull = error === ErrorCode.groupMaxSizeReached;
-    return { error, message: isFull ? 'there are too many groups: delete unused ones' : 'the group was not stored' };
+    return { error, message: isFull ? 'there are too many groups: delete unused groups' : 'the group could not be stored' };
   }
 
   #answer(beat: Beat, lookup: Lookup | null): Told | Refused {
@@ -188,7 +188,7 @@ export class ConsumerGroup {
     if ('error' in admitted) return admitted;
     return {
       ...this.#tell(admitted, beat),
-      warning: `new topics or partitions are not read, because ${member.message}`,
+      warning: `the group is not consuming new topics or partitions, because ${member.message}`,
     };
   }
 
@@ -214,7 +214,7 @@ export class ConsumerGroup {
         : { error: ErrorCode.invalidRequest, message: 'a member cannot change its group.instance.id' };
     const earlier = instance === null ? undefined : this.#roster.withInstance(instance);
     if (earlier === undefined || earlier.isAway) return earlier;
-    const message = `a consumer with the group.instance.id '${instance}' has not left: choose another, or wait until its session of ${this.#context.limits.sessionMilliseconds} ms is over`;
+    const message = `the group.instance.id '${instance}' is in use by another consumer: choose a different id, or wait for that consumer's session timeout of ${this.#context.limits.sessionMilliseconds} ms`;
     return { error: ErrorCode.unreleasedInstanceId, message };
   }
 
@@ -226,7 +226,7 @@ export class ConsumerGroup {
     const hasMissedAnswer =
       epoch >= member.knownEpoch && epoch < member.epoch && owned !== null && [...owned].every(holds);
     if (!member.isAway && (epoch === member.epoch || hasMissedAnswer)) return member;
-    return { error: ErrorCode.fencedMemberEpoch, message: `the member has no epoch ${epoch}: join again` };
+    return { error: ErrorCode.fencedMemberEpoch, message: `epoch ${epoch} is not the member's current epoch: rejoin the group` };
   }
 
   /** Tools name static members without their id. */
@@ -236,7 +236,7 @@ export class ConsumerGroup {
       instance === null || named?.profile.instance === instance ? named : this.#roster.withInstance(instance);
     if (member === undefined) return unknownMember;
     if (id === '' || member === named) return member;
-    return { error: ErrorCode.fencedInstanceId, message: `another consumer has the group.instance.id '${instance}'` };
+    return { error: ErrorCode.fencedInstanceId, message: `the group.instance.id '${instance}' now belongs to another consumer` };
   }
 
   /** Takes what a heartbeat says of its member. */
@@ -273,7 +273,7 @@ export class ConsumerGroup {
     const growth = after.bytes - before.bytes;
     if (growth <= 0 || this.#context.totalBytes() + growth <= limits.totalBytesMax) return null;
     return toldToWait(
-      `the groups of this node would have more than ${limits.totalBytesMax} bytes: stop some consumers, or raise kafka.groups.bytes.max`,
+      `the consumer groups on this node would use more than ${limits.totalBytesMax} bytes: stop some consumers, or raise kafka.groups.bytes.max`,
     );
   }
 
