@@ -166,7 +166,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
           reason ??
             new BrokerError(
               'connection-forced',
-              'the queue of the session or of a shared subscription was deleted, or another connection has taken the session over',
+              'the queue for the session or for a shared subscription was deleted, or another connection took over the session',
             ),
         ),
     });
@@ -274,7 +274,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
         );
       }
       case PacketType.PINGREQ:
-        if (end > start) throw malformed(`PINGREQ has ${end - start} bytes instead of none`);
+        if (end > start) throw malformed(`PINGREQ must have a remaining length of 0, not ${end - start}`);
         return writePingresp(this.output);
       case PacketType.DISCONNECT:
         return this.#disconnect(readVerdict(type, bytes, start, end, terms));
@@ -305,7 +305,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #disconnect({ reason, properties: { sessionExpiry } }: Verdict): void {
     const { expiryMilliseconds: before } = this.terms;
     const expiry = sessionExpiry === undefined ? before : expiryOf(sessionExpiry, this.service.options);
-    if (before === 0 && expiry > 0) throw protocolError('DISCONNECT has a session expiry, and CONNECT had none');
+    if (before === 0 && expiry > 0) throw protocolError('DISCONNECT cannot set a session expiry interval if the interval in CONNECT was 0');
     this.#hasDisconnected = true;
     this.#endWill(reason === Reason.success ? null : expiry);
     if (expiry === before) return this.#close(null);
@@ -347,7 +347,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   #connect(first: number, bytes: Buffer): void {
     if (first !== PacketType.CONNECT << 4)
-      throw malformed(`the client began with ${nameOf(first >> 4)} instead of CONNECT`);
+      throw malformed(`the first packet must be CONNECT, but the client sent ${nameOf(first >> 4)}`);
     const { options, newClientId } = this.service;
     const fields = new Fields(bytes);
     const version = readLevel(fields);
@@ -355,7 +355,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const connect = { ...version, ...readConnect(fields, this.terms) };
     const { level, clientId, isClean, will } = connect;
     if (clientId === '' ? !isClean && level < 5 : Buffer.byteLength(clientId) > clientIdBytesMax) {
-      const text = `a client id may have ${clientIdBytesMax} bytes, and before MQTT 5 may be empty only for a clean session`;
+      const text = `a client id cannot be longer than ${clientIdBytesMax} bytes. Before MQTT 5, an empty client id requires a clean session`;
       throw new MqttError(Reason.clientIdentifierNotValid, 'precondition-failed', text);
     }
     this.terms = termsOf(connect, options, newClientId);
@@ -511,7 +511,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // The successor waits only so long, and the will must come before it.
     if (this.isAlive)
       this.after(this.service.options.takeoverMilliseconds / 2, () =>
-        this.#giveUp('its successor waits (takeover.milliseconds)'),
+        this.#giveUp('a new connection is waiting to take over the session (takeover.milliseconds)'),
       );
   }
 
@@ -550,7 +550,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const { last } = this.#backlog;
     if (last?.first === PacketType.DISCONNECT << 4 && (last.bytes[0] ?? Reason.success) === Reason.success)
       this.#endWill(null);
-    this.#close(new BrokerError('resource-error', `the last packets of a client that has left are dropped: ${why}`));
+    this.#close(new BrokerError('resource-error', `dropped the remaining packets from a disconnected client: ${why}`));
   }
 
   #stopTraffic(): void {
@@ -573,7 +573,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if (error !== null && error.code !== 'login-refused' && error.code !== 'connection-forced')
       this.#host.warn(
         { user: this.user, clientId: this.terms.clientId, reason: error.detail },
-        'MQTT client is disconnected',
+        'disconnected an MQTT client',
       );
     this.#setStage('closing', error?.code === 'login-refused' || error?.code === 'connection-forced' ? error : null);
     this.#stopTraffic();

@@ -122,8 +122,8 @@ export class Deliveries {
     const properties = terms.level === 5 ? service.last.properties(identifiers) : nothing;
     if (packetBytes(publishLength(flags, service.last.topic, properties, message)) <= terms.packetBytesMax)
       return properties;
-    const text = `a message has ${bodyBytesOf(message)} bytes, and the client takes packets of ${terms.packetBytesMax}`;
-    this.#client.warn(new BrokerError('content-too-large', text), 'a message is too large, and was not delivered');
+    const text = `a message of ${bodyBytesOf(message)} bytes does not fit in the client's maximum packet size of ${terms.packetBytesMax} bytes`;
+    this.#client.warn(new BrokerError('content-too-large', text), 'a message was not delivered because it is too large');
     return null;
   }
 
@@ -169,7 +169,7 @@ export class Deliveries {
     if (!needsId) return false;
     // The end of its session tells the client that it has missed messages.
     const setting = isShort ? 'mqtt.subscribers.bytes.max' : 'mqtt.subscriber.bytes.max';
-    const text = `the client takes its messages too slowly (${setting}): without a clean session they would wait on disk`;
+    const text = `the client is reading messages too slowly (${setting}): use a persistent session so that messages wait on disk`;
     this.#client.fail(new BrokerError('resource-error', text));
     return false;
   }

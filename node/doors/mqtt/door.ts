@@ -12,10 +12,10 @@ export const mqttDoor: ConnectionDoor = {
   name: 'MQTT',
   rights: {
     'publish messages': ['PUBLISH', 'CONNECT with a will'],
-    'receive messages': ['CONNECT with a lasting session', 'SUBSCRIBE to a shared subscription'],
+    'receive messages': ['CONNECT with a persistent session', 'SUBSCRIBE to a shared subscription'],
     'settle received messages': ['PUBACK', 'PUBREC', 'PUBCOMP'],
     'declare and delete queues': [
-      'CONNECT or DISCONNECT that begins, changes or deletes a lasting session',
+      'CONNECT or DISCONNECT that creates, changes or deletes a persistent session',
       'SUBSCRIBE to a shared subscription',
     ],
     'bind and unbind': ['SUBSCRIBE', 'UNSUBSCRIBE'],
@@ -25,7 +25,7 @@ export const mqttDoor: ConnectionDoor = {
   ports: (settings) => [
     {
       ...readPort(settings, 'mqtt.port', 'mqtt.host', 'amqp.host'),
-      ...{ protocol: 'mqtt', hasTls: false, purpose: "MQTT's clients", launched: { usual: 1883, offset: 16_000 } },
+      ...{ protocol: 'mqtt', hasTls: false, purpose: 'MQTT clients', launched: { usual: 1883, offset: 16_000 } },
     },
     {
       ...readPort(settings, 'mqtt.tls.port', 'mqtt.tls.host', 'mqtt.host', 'amqp.host'),

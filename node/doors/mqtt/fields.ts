@@ -15,7 +15,7 @@ export function readText(bytes: Buffer, start: number, end: number, what: string
   const text = bytes.toString('utf8', start, end);
   if (text.includes('\ufffd') && !Buffer.from(text).equals(bytes.subarray(start, end)))
     throw malformed(`the ${what} is not valid UTF-8`);
-  if (forbiddenCharacters.test(text)) throw malformed(`the ${what} has a control character`);
+  if (forbiddenCharacters.test(text)) throw malformed(`the ${what} contains a control character`);
   return text;
 }
 
@@ -88,7 +88,7 @@ export class Fields {
   }
 
   #take(length: number, what: string): number {
-    if (this.at + length > this.#end) throw malformed(`the packet ends within the ${spoken(what)}`);
+    if (this.at + length > this.#end) throw malformed(`the packet is truncated in the ${spoken(what)}`);
     this.at += length;
     return this.at - length;
   }
@@ -109,7 +109,7 @@ export class Fields {
   variable(what: string): number {
     let value = 0;
     for (let byte = 0x80, shift = 0; byte >= 0x80; shift += 7) {
-      if (shift === 28) throw malformed(`the ${spoken(what)} has more than four bytes`);
+      if (shift === 28) throw malformed(`the ${spoken(what)} is longer than four bytes`);
       byte = this.u8(what);
       value |= (byte & 0x7f) << shift;
     }
@@ -129,10 +129,10 @@ export class Fields {
 
   /** `allowed`: besides user properties. */
   properties(allowed: readonly PropertyName[], bytesMax: number): ReadProperties {
-    const length = this.variable('length of the properties');
+    const length = this.variable('property length');
     if (length === 0) return noProperties;
     if (length > bytesMax) {
-      const text = `the properties have ${length} bytes, and ${bytesMax} are allowed (mqtt.properties.bytes.max)`;
+      const text = `the properties are ${length} bytes long, but the limit is ${bytesMax} (mqtt.properties.bytes.max)`;
       throw new BrokerError('content-too-large', text);
     }
     const [start, end] = [this.#take(length, 'properties'), this.#end];
@@ -144,7 +144,7 @@ export class Fields {
       const { at } = this;
       const identifier = this.u8('properties');
       if (identifier === PassedOn.user)
-        for (const what of ['name of a user property', 'user property']) this.string(what);
+        for (const what of ['user property name', 'user property']) this.string(what);
       else this.#property(identifier, allowed, found);
       if (passedOn.has(identifier)) continue;
       pieces.push(this.#bytes.subarray(from, at));
@@ -159,13 +159,13 @@ export class Fields {
   #property(identifier: number, allowed: readonly PropertyName[], found: Record<string, unknown>): void {
     const name = names.get(identifier);
     if (name === undefined || !allowed.includes(name))
-      throw malformed(`the property 0x${identifier.toString(16)} does not belong into this packet`);
-    if (name in found) throw protocolError(`the ${spoken(name)} comes twice`);
+      throw malformed(`the property 0x${identifier.toString(16)} is not allowed in this packet`);
+    if (name in found) throw protocolError(`the ${spoken(name)} appears more than once`);
     const [, type, range] = table[name];
     const value = this[type](name);
-    if (range === 'positive' && value === 0) throw protocolError(`the ${spoken(name)} is 0`);
+    if (range === 'positive' && value === 0) throw protocolError(`the ${spoken(name)} must not be 0`);
     if (name === 'responseTopic' && (value === '' || wildcards.test(value as string)))
-      throw protocolError('the response topic is empty or has a wildcard');
+      throw protocolError('the response topic is empty or contains a wildcard');
     found[name] = value;
   }
 }

@@ -23,7 +23,7 @@ export function loginOf(
   if (method === undefined && data !== undefined)
     return protocolError('CONNECT has authentication data without a method');
   if (method !== undefined && !methods.includes(method)) {
-    const text = `the authentication method '${method.slice(0, 64)}' is not available: use ${methods.join(' or ')}, or none`;
+    const text = `the authentication method '${method.slice(0, 64)}' is not supported: use ${methods.join(' or ')}, or omit the method`;
     return new MqttError(Reason.badAuthenticationMethod, 'not-implemented', text);
   }
   const { vhost, certificateClientId: field } = options;

@@ -75,11 +75,11 @@ export class Topics {
       throw new MqttError(
         Reason.topicAliasInvalid,
         'unexpected-frame',
-        `the topic alias ${alias} is not from 1 to ${aliasesMax} (mqtt.aliases.max)`,
+        `the topic alias ${alias} is outside the range 1 to ${aliasesMax} (mqtt.aliases.max)`,
       );
     if (start < end) (this.#aliases ??= new Map()).set(alias, this.#read(bytes, start, end));
     const target = this.#aliases?.get(alias);
-    if (target === undefined) throw protocolError(`the topic alias ${alias} has no topic yet`);
+    if (target === undefined) throw protocolError(`the topic alias ${alias} has not been mapped to a topic`);
     return target;
   }
 

@@ -82,14 +82,14 @@ export class PacketReader {
       let start = at + 1;
       let length = 0;
       for (let byte = 0x80, shift = 0; byte >= 0x80; shift += 7) {
-        if (shift === 28) throw malformed('the remaining length of a packet has more than four bytes');
+        if (shift === 28) throw malformed("the packet's remaining length field is longer than four bytes");
         if (start === bytes.length) return this.#hold(bytes.subarray(at));
         byte = bytes[start++]!;
         length |= (byte & 0x7f) << shift;
       }
       if (length > this.limit.bytes) {
         const { bytes: most, setting } = this.limit;
-        const text = `${nameOf(bytes[at]! >> 4)} has ${length} bytes, and ${most} are allowed (${setting})`;
+        const text = `${nameOf(bytes[at]! >> 4)} is ${length} bytes long, but the limit is ${most} (${setting})`;
         throw new BrokerError('content-too-large', text);
       }
       if (start + length > bytes.length) {
@@ -107,5 +107,5 @@ export function checkFlags(first: number, level: number): void {
   const type = first >> 4;
   const isRequest = type === PacketType.PUBREL || type === PacketType.SUBSCRIBE || type === PacketType.UNSUBSCRIBE;
   const flags = first & (level === 3 ? 0x07 : 0x0f);
-  if (flags !== (isRequest ? 2 : 0)) throw malformed(`${nameOf(type)} has the flags ${flags}`);
+  if (flags !== (isRequest ? 2 : 0)) throw malformed(`${nameOf(type)} has invalid flags (${flags})`);
 }

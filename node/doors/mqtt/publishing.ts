@@ -99,8 +99,8 @@ export class Publishing {
     const qos = (first & PublishFlag.qos) >> 1;
     const topicEnd = start + 2 + ((bytes[start]! << 8) | bytes[start + 1]!);
     let bodyStart = qos === 0 ? topicEnd : topicEnd + 2;
-    if (qos === 3) throw malformed('PUBLISH has the QoS 3');
-    if (bodyStart > end) throw malformed('PUBLISH ends within its topic or packet identifier');
+    if (qos === 3) throw malformed('PUBLISH has an invalid QoS of 3');
+    if (bodyStart > end) throw malformed('PUBLISH is truncated in its topic or packet identifier');
     const packetId = qos === 0 ? 0 : (bytes[topicEnd]! << 8) | bytes[topicEnd + 1]!;
     if (qos > 0 && packetId === 0) throw malformed('the packet identifier is 0');
     let given = noProperties;
@@ -146,7 +146,7 @@ export class Publishing {
     const { receiveMax } = this.#client.service.options;
     const open = Math.max(this.unconfirmed, (this.#unreleased?.size ?? 0) + (this.#released?.size ?? 0));
     if (open < receiveMax) return;
-    const text = `the client has over ${receiveMax} publishes without their acknowledgement (mqtt.receive.max)`;
+    const text = `the client has more than ${receiveMax} unacknowledged publishes (mqtt.receive.max)`;
     throw new MqttError(Reason.receiveMaximumExceeded, 'resource-error', text);
   }
 
@@ -261,16 +261,16 @@ export class Publishing {
     const isTold =
       reason === Reason.notAuthorized || reason === Reason.topicNameInvalid || reason === Reason.quotaExceeded;
     if (tag === 0 || this.#client.terms.level < 5 || !isTold) return this.failed(error);
-    this.#client.warn(error, 'a message was refused');
+    this.#client.warn(error, 'a message was rejected');
     this.#setReason(tag, reason);
     this.confirmed(tag, tag, true);
   }
 
   /** As `ChannelEvents.full`. */
   full(tag: number): void {
-    const error = new BrokerError('limit-reached', 'a queue is full, and did not take a message');
+    const error = new BrokerError('limit-reached', 'a queue is full and rejected a message');
     if (tag < this.#firstTag || this.#client.terms.level === 5) {
-      this.#client.warn(error, 'a message was refused');
+      this.#client.warn(error, 'a message was rejected');
       this.#setReason(tag, Reason.quotaExceeded);
     } else this.failed(error);
   }
@@ -281,7 +281,7 @@ export class Publishing {
     for (let tag = Math.max(first, this.#firstTag); tag <= last; tag++) {
       if (!ok && answers[tag - this.#firstTag]! >> reasonShift === 0)
         return this.failed(
-          new BrokerError('unavailable', 'a queue or the session has no majority, and may not have taken a message'),
+          new BrokerError('unavailable', 'a message may not have been stored, because a queue or the session has no quorum'),
         );
       answers[tag - this.#firstTag]! |= confirmedBit;
     }

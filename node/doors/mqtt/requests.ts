@@ -76,7 +76,7 @@ export function readLevel(fields: Fields): Pick<Connect, 'level' | 'isBridge'> {
   const given = fields.u8('protocol level');
   const [level, isBridge] = [(given & ~bridgeBit) as Level, given >= bridgeBit];
   if (levels[name]!.includes(level) && !(isBridge && level === 5)) return { level, isBridge };
-  const text = `protocol level ${given} is not available: use MQTT 3.1.1 or 5`;
+  const text = `protocol level ${given} is not supported: use MQTT 3.1.1 or 5`;
   throw new MqttError(Reason.unsupportedProtocolVersion, 'not-implemented', text);
 }
 
@@ -101,7 +101,7 @@ export function readConnect(fields: Fields, dialect: Dialect): Omit<Connect, 'le
   const comes = (flag: number) => has(flag) && (level > 3 || !fields.isDone);
   const userName = comes(ConnectFlag.userName) ? fields.string('user name') : null;
   const password = comes(ConnectFlag.password) ? fields.binary('password').toString('utf8') : null;
-  if (!fields.isDone) throw malformed('CONNECT has bytes after its last field');
+  if (!fields.isDone) throw malformed('CONNECT has extra bytes after its last field');
   return { isClean: has(ConnectFlag.clean), keepAlive, properties, clientId, will, userName, password };
 }
 
@@ -143,7 +143,7 @@ export function readFilters(type: number, bytes: Buffer, dialect: Dialect): Filt
   const filters: Filters['filters'][number][] = [];
   do {
     if (filters.length === filtersMax)
-      throw new BrokerError('limit-reached', `${nameOf(type)} has over ${filtersMax} filters: send several packets`);
+      throw new BrokerError('limit-reached', `${nameOf(type)} has more than ${filtersMax} topic filters: split them across several packets`);
     const filter = fields.string('topic filter');
     const bits = hasOptions ? fields.u8('subscription options') : 0;
     const [qos, retainHandling] = [bits & 3, bits >> 4];
@@ -180,13 +180,13 @@ export function readVerdict(type: number, bytes: Buffer, start: number, end: num
   const properties = fields.isDone
     ? noProperties
     : propertiesIn(fields, dialect, verdictProperties[type] ?? ['reasonString']);
-  if (!fields.isDone) throw malformed(`${nameOf(type)} has bytes after its last field`);
+  if (!fields.isDone) throw malformed(`${nameOf(type)} has extra bytes after its last field`);
   return { reason, properties };
 }
 
 /** Reads the beginning of an acknowledgement. */
 export function readPacketId(type: number, bytes: Buffer, start: number, end: number): number {
-  if (end - start < 2) throw malformed(`${nameOf(type)} ends within its packet identifier`);
+  if (end - start < 2) throw malformed(`${nameOf(type)} is truncated in its packet identifier`);
   const id = (bytes[start]! << 8) | bytes[start + 1]!;
   if (id === 0) throw malformed('the packet identifier is 0');
   return id;

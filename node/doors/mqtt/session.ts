@@ -253,7 +253,7 @@ export class Session {
       const options = isUpgraded ? asked : { ...asked, qos: Math.min(1, asked.qos) };
       return terms.isBridge ? { ...options, noLocal: true, retainAsPublished: true } : options;
     }
-    if (asked.noLocal) throw protocolError(`the shared subscription '${filter.slice(0, 255)}' has No Local`);
+    if (asked.noLocal) throw protocolError(`the shared subscription '${filter.slice(0, 255)}' cannot use the No Local option`);
     // A message that one member has not acknowledged goes to another one.
     return { ...asked, qos: Math.min(1, asked.qos) };
   }
@@ -262,7 +262,7 @@ export class Session {
     const { service, subscriber } = this.#client;
     const { subscriptionsMax: most, topicBytesMax } = service.options;
     if (count > most)
-      return new BrokerError('limit-reached', `the session has ${most} subscriptions (mqtt.subscriptions.max)`);
+      return new BrokerError('limit-reached', `the session has reached its limit of ${most} subscriptions (mqtt.subscriptions.max)`);
     const early = shareOf(filter) === null ? null : subscriber.earlyRefusal('a shared subscription');
     return (
       filterRefusal(filter, topicBytesMax) ??
@@ -277,7 +277,7 @@ export class Session {
     const reasons = granted.map(({ qos }) => qos);
     let problem: BrokerError | null = null;
     const refuse = (error: BrokerError, places: readonly number[]) => {
-      this.#client.warn(error, 'a subscription was refused');
+      this.#client.warn(error, 'a subscription was rejected');
       problem ??= error;
       for (const at of places) reasons[at] = reasonOf(error);
     };

@@ -8,21 +8,21 @@ import { MqttError, malformed, Reason } from './reasons.ts';
 function tooLong(reason: number, topic: string, bytesMax: number): BrokerError | null {
   const bytes = Buffer.byteLength(topic);
   if (bytes <= bytesMax) return null;
-  const text = `topic '${topic.slice(0, 64)}…' has ${bytes} bytes, and ${bytesMax} are allowed (mqtt.topic.bytes.max)`;
+  const text = `topic '${topic.slice(0, 64)}…' is ${bytes} bytes long, but the limit is ${bytesMax} (mqtt.topic.bytes.max)`;
   return new MqttError(reason, 'content-too-large', text);
 }
 
 /** Returns why a topic is refused, or null. Throws if it is none. */
 export function topicRefusal(topic: string, bytesMax: number): BrokerError | null {
   if (topic === '' || wildcards.test(topic))
-    throw malformed(`topic '${topic.slice(0, 255)}' is empty or has a wildcard`);
+    throw malformed(`topic '${topic.slice(0, 255)}' is empty or contains a wildcard`);
   return tooLong(Reason.topicNameInvalid, topic, bytesMax);
 }
 
 /** Throws unless this is a topic filter. */
 export function checkFilter(filter: string): void {
   if (filter === '' || /[^/][#+]|\+[^/]|#./s.test(filter))
-    throw malformed(`filter '${filter.slice(0, 255)}' is empty, or has a wildcard within a level, or # before its end`);
+    throw malformed(`filter '${filter.slice(0, 255)}' is empty or has a misplaced wildcard: + and # must fill a whole level, and # must be last`);
 }
 
 /** The name of its queue has 255 bytes. */
@@ -41,7 +41,7 @@ export function filterRefusal(filter: string, bytesMax: number): BrokerError | n
   return new MqttError(
     Reason.topicFilterInvalid,
     'precondition-failed',
-    `filter '${filter.slice(0, 255)}' is not $share/GROUP/FILTER`,
+    `filter '${filter.slice(0, 255)}' must have the form $share/GROUP/FILTER`,
   );
 }
 
