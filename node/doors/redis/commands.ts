@@ -87,7 +87,7 @@ export class Commands {
     if (all.length === 0) return;
     if (arity === undefined)
       return this.#refuse(
-        `ERR unknown command '${textOf(all[0])}': Warren keeps lists, channels and streams, no other data; see its manual, Redis`,
+        `ERR unknown command '${textOf(all[0])}': Warren supports only lists, channels and streams; see the Redis page of the Warren manual`,
       );
     if (name === 'EXEC' && all.length > 1) return this.#end(refused(asAbort(wrongArity(name).message)));
     if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
@@ -119,10 +119,10 @@ export class Commands {
     this.#weight += call.requests.reduce((sum, { keys }) => sum + keys.length, 0) || (call.reads?.length ?? weight);
     if (this.#weight > transactionCommandsMax)
       return this.#refuse(
-        `ERR a transaction has ${transactionCommandsMax} commands or keys at most (redis.transaction.commands.max)`,
+        `ERR a transaction cannot have more than ${transactionCommandsMax} commands or keys (redis.transaction.commands.max)`,
       );
     if (this.heldBytes > transactionBytesMax)
-      return this.#refuse(`ERR a transaction has ${transactionBytesMax} bytes at most (redis.transaction.bytes.max)`);
+      return this.#refuse(`ERR a transaction cannot be larger than ${transactionBytesMax} bytes (redis.transaction.bytes.max)`);
     let error = call.refusal?.() ?? null;
     for (const request of call.requests) error ??= this.#client.login.lists!.refusal(request);
     if (error !== null) return this.#refuse(errorText(error));
@@ -175,8 +175,8 @@ export class Commands {
   }
 
   #executeOnStreams(calls: readonly Call[]): void {
-    const problem = this.#watches === 'none' ? problemOfSteps(calls) : 'WATCH cannot guard commands on streams';
-    if (problem !== null) return this.#end(refused(asAbort(`ERR ${problem}; see Warren's manual, Redis`)));
+    const problem = this.#watches === 'none' ? problemOfSteps(calls) : 'WATCH cannot be used with stream commands';
+    if (problem !== null) return this.#end(refused(asAbort(`ERR ${problem}; see the Redis page of the Warren manual`)));
     for (const call of transactionCalls(this.#client, calls)) this.#client.add(call);
     this.reset();
   }
@@ -187,12 +187,12 @@ function problemOfSteps(calls: readonly Call[]): string | null {
   const read = new Set<string>();
   for (const { requests, reads = [], empties = [] } of calls) {
     if (requests.some(({ kind }) => kind === 'expire' || kind === 'persist'))
-      return 'a transaction with commands on streams cannot change a timeout, and a stream cannot expire: limit it with MAXLEN or MINID';
+      return "a transaction with stream commands cannot change a key's expiry, and streams cannot expire: limit a stream with MAXLEN or MINID instead";
     if (requests.some(({ kind }) => !besideStreams.has(kind)))
-      return 'commands on streams and on lists cannot be in one transaction';
+      return 'stream commands and list commands cannot be in the same transaction';
     const emptied = empties.find((key) => read.has(key));
     if (emptied !== undefined)
-      return `entries that are added to '${emptied}' meanwhile would be removed unread: trim it by MINID instead`;
+      return `the transaction reads and then empties '${emptied}', which could delete new entries before they are read: trim the stream with MINID instead`;
     for (const key of reads) read.add(key);
   }
   return null;

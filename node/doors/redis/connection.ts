@@ -174,7 +174,7 @@ export class RedisConnection
       if (error !== null) this.writer.error(error);
       if (this.#alone === 'running') this.#alone = null;
       if (this.login.pubSub === null && this.subscriptions?.size)
-        this.#refuse('ERR the subscriptions have ended with their login');
+        this.#refuse('ERR the subscriptions were canceled because the login changed');
       this.#submit();
       this.#proceed();
     };
@@ -202,7 +202,7 @@ export class RedisConnection
     if (words === null) return false;
     if (words !== 'large') this.#arrived(words, this.#reader.commandBytes);
     else if (isIn || this.#reader.commandBytes > commandBytesMax)
-      this.#refuse(`ERR Protocol error: a command has ${commandBytesMax} bytes at most (redis.command.bytes.max)`);
+      this.#refuse(`ERR Protocol error: a command cannot be larger than ${commandBytesMax} bytes (redis.command.bytes.max)`);
     else this.runAlone((done) => this.login.ensure((error) => (error === null ? done(null) : this.#refuse(error))));
     return true;
   }
@@ -212,8 +212,8 @@ export class RedisConnection
     const isIn = this.login.lists !== null;
     this.#turnBytes += bytes;
     this.#turnCommands += weightOf(name);
-    if (name === 'POST' || name === 'HOST:') return this.#close('it has sent HTTP, as a web page can');
-    if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('it goes on without a login');
+    if (name === 'POST' || name === 'HOST:') return this.#close('the client sent an HTTP request, possibly from a web page');
+    if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('the client sent too many commands without logging in');
     const mustWait = changesSubscriptions(name) ? !this.#isSubscribing && !this.#replies.isEmpty : this.#isSubscribing;
     if (!mustWait && (isIn || words.length === 0 || !needsLogin(name))) return this.#take(name, words, bytes);
     this.runAlone((done) =>
@@ -426,7 +426,7 @@ export class RedisConnection
     if (this.#alone !== null) return false;
     this.host.restartHandshake();
     return this.#begin((done) =>
-      this.login.ensure((error) => (error === null ? done(null) : this.#close('it has not logged in'))),
+      this.login.ensure((error) => (error === null ? done(null) : this.#close('the client did not log in'))),
     );
   }
 
@@ -478,7 +478,7 @@ export class RedisConnection
   }
 
   beginDrain(): void {
-    this.login.refuseRequests(new BrokerError('connection-forced', 'the connection is closing: connect again'));
+    this.login.refuseRequests(new BrokerError('connection-forced', 'the connection is closing: reconnect'));
   }
 
   get #hasMoreCommands(): boolean {
@@ -529,7 +529,7 @@ export class RedisConnection
   accessChanged(): void {
     if (!this.login.hasDatabaseMoved) return;
     this.shutdown(
-      new BrokerError('connection-forced', `database ${this.login.database} is now in another vhost: connect again`),
+      new BrokerError('connection-forced', `database ${this.login.database} now maps to a different vhost: reconnect`),
     );
   }
 
@@ -557,7 +557,7 @@ export class RedisConnection
     this.#leaving = new Backlog(this.service, this.host);
     this.#leaving.add(this);
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>
-      this.#abort(new BrokerError('resource-error', `the last commands of a client that has left are dropped: ${why}`)),
+      this.#abort(new BrokerError('resource-error', `dropped the remaining commands from a disconnected client: ${why}`)),
     );
     this.login.lists?.leave();
     this.#resumeWriting();
@@ -578,7 +578,7 @@ export class RedisConnection
   /** `fault`: of the client, for the log. */
   #close(fault: string | null, error: BrokerError | null = null): void {
     if (!this.#isAlive) return;
-    if (fault !== null) this.host.warn({ user: this.user, reason: fault }, 'Redis client is disconnected');
+    if (fault !== null) this.host.warn({ user: this.user, reason: fault }, 'disconnected a Redis client');
     this.#setLife('closing', error);
     this.login.giveUp();
     this.#reader = new CommandReader();

@@ -27,7 +27,7 @@ export const redisDoor: ConnectionDoor = {
       'XGROUP',
       'XREADGROUP',
       'XACK',
-      'the acknowledgement of XACKDEL',
+      'XACKDEL (to acknowledge)',
       'XPENDING',
       'XCLAIM',
       'XAUTOCLAIM',
@@ -53,8 +53,8 @@ export const redisDoor: ConnectionDoor = {
       'XDEL',
       'XACKDEL',
       'SET',
-      'a command that makes a queue or a stream',
-      'XADD that trims',
+      'any command that creates a queue or a stream',
+      'XADD with trimming',
       'DEL or FLUSHDB of a stream',
     ],
     'ask for one queue': [
@@ -80,7 +80,7 @@ export const redisDoor: ConnectionDoor = {
   ports: (settings) => [
     {
       ...readPort(settings, 'redis.port', 'redis.host', 'amqp.host'),
-      ...{ protocol: 'redis', hasTls: false, purpose: "Redis's clients", launched: { usual: 6_379, offset: 7_000 } },
+      ...{ protocol: 'redis', hasTls: false, purpose: 'Redis clients', launched: { usual: 6_379, offset: 7_000 } },
     },
     {
       ...readPort(settings, 'redis.tls.port', 'redis.tls.host', 'redis.host', 'amqp.host'),

@@ -15,7 +15,7 @@ const typeNames = Object.keys(KeyType);
 export function requestsOf(kind: 'type' | 'delete' | 'watch', keys: Words, client: Client): ListRequest[] {
   const { transactionCommandsMax: keysMax } = client.service.options;
   if (keys.length > keysMax)
-    throw new Refusal(`ERR a command may name ${keysMax} keys (redis.transaction.commands.max)`);
+    throw new Refusal(`ERR a command cannot specify more than ${keysMax} keys (redis.transaction.commands.max)`);
   return keys.map((key) => ({ kind, keys: [keyOf(key, client)] }));
 }
 

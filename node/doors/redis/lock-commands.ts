@@ -6,7 +6,7 @@ import { integerOf, keyOf, optionOf, type Words } from './words.ts';
 
 export function tokenOf(word: Buffer | undefined, { service }: Client): Buffer {
   const { tokenBytesMax } = service.options;
-  if (word!.length > tokenBytesMax) throw new Refusal(`ERR the token of a lock has ${tokenBytesMax} bytes at most`);
+  if (word!.length > tokenBytesMax) throw new Refusal(`ERR a lock token cannot be longer than ${tokenBytesMax} bytes`);
   return word!;
 }
 
@@ -30,7 +30,7 @@ function set([key, token, ...options]: Words, client: Client): Call {
 }
 
 const notLock = (): Refusal =>
-  new Refusal('ERR Warren keeps no strings, only locks: SET takes NX, with PX or EX for a time; see its manual, Redis');
+  new Refusal('ERR Warren supports SET only for locks, not for storing strings: use NX, with PX or EX for an expiry; see the Redis page of the Warren manual');
 
 export const lockCommands: Readonly<Record<string, Command>> = {
   SET: { arity: -3, call: set },

@@ -145,7 +145,7 @@ export class Login implements ClientLogin {
     if (database >= databaseCount && keySuffix !== '')
       return new BrokerError(
         'not-allowed',
-        `user '${principal.user}' has no database ${database}: send SELECT 0 first`,
+        `database ${database} does not exist for user '${principal.user}': send SELECT 0 first`,
       );
     const hidden = vhost === home ? null : this.#owner.host.broker.queueOfDatabase(home, database);
     if (hidden !== null)

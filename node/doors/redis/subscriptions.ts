@@ -92,7 +92,7 @@ export class Subscriptions implements ClientSubscriptions, SubscriberEvents {
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
     const isShort = isCrowded(service, subscribersBytesMax, false);
     if (this.#waitingBytes < (isShort ? socketBufferBytesMax : subscriberBytesMax)) return true;
-    const text = `the client reads its channels too slowly (redis.${isShort ? 'subscribers' : 'subscriber'}.bytes.max)`;
+    const text = `the client is reading channel messages too slowly (redis.${isShort ? 'subscribers' : 'subscriber'}.bytes.max)`;
     this.#owner.fail(new BrokerError('resource-error', text));
     return false;
   }

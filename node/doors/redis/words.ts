@@ -40,11 +40,11 @@ export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InData
   // Other protocols, and imports, remove line breaks from names.
   if (word!.length > bytesMax || !/^[^\r\n]+$/.test(key))
     throw new Problem(
-      `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${bytesMax} bytes of UTF-8 without line breaks`,
+      `ERR invalid key '${textOf(word)}': a key is a queue name and must be 1 to ${bytesMax} bytes of UTF-8 without line breaks`,
     );
   if (key.includes('@') && suffixOfQueue(key) !== '')
     throw new Problem(
-      `ERR invalid key '${textOf(word)}': the ending '${suffixOfQueue(key)}' is reserved for the keys of that database. Use SELECT, and leave the ending out`,
+      `ERR invalid key '${textOf(word)}': the suffix '${suffixOfQueue(key)}' is reserved for keys in the database with that number. Use SELECT and omit the suffix`,
     );
   return key + keySuffix;
 }
@@ -53,19 +53,19 @@ export function channelOf(word: Buffer): string {
   const channel = textIn(word);
   if (channel !== null) return channel;
   throw new Refusal(
-    `ERR invalid channel '${textOf(word)}': a channel is a routing key, up to ${nameBytesMax} bytes of UTF-8`,
+    `ERR invalid channel '${textOf(word)}': a channel name is a routing key and must be valid UTF-8 of at most ${nameBytesMax} bytes`,
   );
 }
 
 export function nameOf(word: Buffer | undefined, what: 'group' | 'consumer'): string {
   const name = textIn(word!);
   if (name !== null) return name;
-  throw new Refusal(`ERR invalid ${what} '${textOf(word)}': its name has up to ${nameBytesMax} bytes of UTF-8`);
+  throw new Refusal(`ERR invalid ${what} '${textOf(word)}': the name must be valid UTF-8 of at most ${nameBytesMax} bytes`);
 }
 
 /** Returns one character for each byte. */
 export function patternOf(word: Buffer): string {
-  if (word.length > patternBytesMax) throw new Refusal(`ERR a pattern has ${patternBytesMax} bytes at most`);
+  if (word.length > patternBytesMax) throw new Refusal(`ERR a pattern cannot be longer than ${patternBytesMax} bytes`);
   return word.toString('latin1');
 }
 
@@ -79,7 +79,7 @@ export function subcommandOf<Run>(name: string, table: Subcommands<Run>, words: 
   const option = optionOf(words[0]);
   if (!Object.hasOwn(table, option))
     throw new Refusal(
-      `ERR unknown subcommand '${textOf(words[0])}'. Of ${name} Warren has ${Object.keys(table).join(', ')}`,
+      `ERR unknown subcommand '${textOf(words[0])}'. Supported ${name} subcommands: ${Object.keys(table).join(', ')}`,
     );
   const [min, max, run] = table[option]!;
   if (words.length - 1 < min || words.length - 1 > max) throw wrongArity(`${name}|${option}`);

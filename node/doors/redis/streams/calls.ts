@@ -83,7 +83,7 @@ export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, 
   callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
     if (call.takesEntries && client.hasHungUp && !call.steps?.planned?.hasResults)
-      throw new Refusal('ERR no entries were read, because the client has hung up: wait for the replies first');
+      throw new Refusal('ERR no entries were read, because the client closed the connection: wait for the replies before closing');
     return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });
 
@@ -163,7 +163,7 @@ export async function gather(
   const writePiece = async () => {
     const { value: piece } = await pieces.next();
     left -= piece?.entries.length ?? 0;
-    if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');
+    if (piece?.left !== left) throw new Refusal('ERR entries were deleted before the reply could be sent');
     client.writeEntries(encode(piece));
   };
   const write = async () => {

@@ -87,11 +87,11 @@ function add(words: Words, client: Client): Call {
   if (fields.length === 0 || fields.length % 2 === 1) throw wrongArity('xadd');
   if (optionOf(words[end]) !== '*')
     throw new Unsupported(
-      "ERR Warren gives the ids of entries itself: call XADD with '*', and keep your own id in a field",
+      "ERR Warren assigns entry IDs itself: call XADD with '*', and store your own ID in a field",
     );
   const { properties, body } = messageOf(fields);
   const { entryBytesMax } = client.service.options;
-  if (body.length > entryBytesMax) throw new Unsupported(`ERR an entry has ${entryBytesMax} bytes at most`);
+  if (body.length > entryBytesMax) throw new Unsupported(`ERR an entry cannot be larger than ${entryBytesMax} bytes`);
   const entry = { properties, body, makesStream, trim };
   const run = async (steps: Steps | null) => {
     const id = await client.login.entries.add(key, entry, steps);
@@ -175,7 +175,7 @@ type Description = (stream: EntryStream, words: Words, client: Client) => Promis
 
 const describeStream: Description = async (stream, [, option], client) => {
   if (optionOf(option) === 'FULL')
-    throw new Refusal('ERR Warren has no XINFO STREAM FULL: use XINFO GROUPS, XINFO CONSUMERS and XPENDING');
+    throw new Refusal('ERR Warren does not support XINFO STREAM FULL: use XINFO GROUPS, XINFO CONSUMERS and XPENDING');
   if (option !== undefined)
     throw new Refusal("ERR unknown subcommand or wrong number of arguments for 'STREAM'. Try XINFO HELP.");
   for (let attempt = 1; ; attempt++) {
@@ -271,5 +271,5 @@ export const entryCommands: Readonly<Record<string, Command>> = {
   XRANGE: range(false),
   XREVRANGE: range(true),
   XINFO: { arity: -2, subcommands: descriptions, call: describe },
-  XSETID: refused(-3, 'Warren gives the ids of entries itself, so it has no XSETID'),
+  XSETID: refused(-3, 'Warren does not support XSETID, because it assigns entry IDs itself'),
 };

@@ -53,7 +53,7 @@ const reading = (isOfGroup: boolean): Command => ({
     const { at, waitMilliseconds, ...terms } = readOptions(words, isOfGroup);
     const { keysMax } = client.service.options;
     const streams = (words.length - at) / 2;
-    if (streams > keysMax) throw new Refusal(`ERR a command may read ${keysMax} streams (redis.keys.max)`);
+    if (streams > keysMax) throw new Refusal(`ERR a command cannot read more than ${keysMax} streams (redis.keys.max)`);
     const sources = words.slice(at, at + streams).map((word, place): Source => {
       return {
         key: keyOf(word, client),
@@ -65,7 +65,7 @@ const reading = (isOfGroup: boolean): Command => ({
     });
     const keys = sources.map(({ key }) => key);
     if (keys.length - new Set(keys).size > repeatsMax)
-      throw new Refusal('ERR the command names the same streams too often');
+      throw new Refusal('ERR the command has too many duplicate stream keys');
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
     const plan: Plan = (earlier) =>
