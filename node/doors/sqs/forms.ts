@@ -39,13 +39,13 @@ export function readFields({ method, url, header, body }: RawRequest): {
     for (const [name, value] of readForm(body.toString('utf8'))) form.append(name, value);
   const operation = form.get('Action');
   if (operation === null)
-    throw new SqsError('UnknownOperationException', 'The request names no operation: set X-Amz-Target or Action.');
+    throw new SqsError('UnknownOperationException', 'The request does not specify an operation: set X-Amz-Target or Action.');
   const root: Node = { children: new Map() };
   for (const [name, value] of form) {
     if (name === 'Action' || name === 'Version' || name.startsWith('X-Amz-')) continue;
     const parts = name.length > nameLengthMax ? [] : name.split('.', depthMax + 1);
     if (parts.length === 0 || parts.length > depthMax)
-      throw new SqsError('SerializationException', `The parameter ${name.slice(0, 50)}… has no name of SQS.`);
+      throw new SqsError('SerializationException', `The parameter name ${name.slice(0, 50)}… is not valid for SQS.`);
     let node = root;
     for (const part of parts) {
       let next = node.children.get(part);

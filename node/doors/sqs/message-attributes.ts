@@ -63,8 +63,8 @@ export function readAttribute(name: string, given: unknown): MessageAttribute {
   if (typeof value !== 'string' || value === '')
     throw invalid(`Message (user) attribute '${name}' must contain a non-empty value of type '${kind}'.`);
   if (kind === 'Binary') return { DataType, BinaryValue: value };
-  if (forbidden.test(value)) throw refuse('has characters that are not allowed');
-  if (kind === 'Number' && !Number.isFinite(Number(value))) throw refuse(`must be a number, and not '${value}'`);
+  if (forbidden.test(value)) throw refuse('contains characters that are not allowed');
+  if (kind === 'Number' && !Number.isFinite(Number(value))) throw refuse(`must be a number, not '${value}'`);
   return { DataType, StringValue: value };
 }
 

@@ -59,7 +59,7 @@ export function checkTexts(input: object, bytesMax: number): void {
     if (name === 'MessageBody' || name === 'Message' || name === 'MessageAttributes') continue;
     if (typeof value === 'object' && value !== null) checkTexts(value, bytesMax);
     else if (Buffer.byteLength(`${name}${value}`) > bytesMax)
-      throw invalid(`The parameter ${name} has more than ${bytesMax} bytes (http.value.bytes.max).`);
+      throw invalid(`The parameter ${name} is longer than ${bytesMax} bytes (http.value.bytes.max).`);
   }
 }
 
@@ -72,7 +72,7 @@ export const writeAnyError = (request: RawRequest, error: SqsError, requestId: s
 const jsonType = 'application/x-amz-json-1.0';
 
 function readJson(target: string, body: Buffer, bounds: JsonBounds): Call {
-  if (!target.startsWith(targetPrefix)) throw new SqsError('UnknownOperationException', `${target} is not of SQS.`);
+  if (!target.startsWith(targetPrefix)) throw new SqsError('UnknownOperationException', `${target} is not an SQS operation.`);
   const exceeded = exceededBound(body, bounds);
   if (exceeded !== null) {
     const what = { depthMax: 'levels (http.body.depth.max)', valuesMax: 'values (sqs.request.values.max)' }[exceeded];
@@ -82,7 +82,7 @@ function readJson(target: string, body: Buffer, bounds: JsonBounds): Call {
   try {
     input = body.length === 0 ? {} : JSON.parse(body.toString('utf8'));
   } catch {
-    throw new SqsError('SerializationException', 'The body is not JSON.');
+    throw new SqsError('SerializationException', 'The body is not valid JSON.');
   }
   if (typeof input !== 'object' || input === null || Array.isArray(input))
     throw new SqsError('SerializationException', 'The body must be a JSON object.');

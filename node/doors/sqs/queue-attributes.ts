@@ -27,25 +27,25 @@ const whole =
   (value: string): string | null =>
     /^\d{1,9}$/.test(value) && Number(value) >= least && Number(value) <= most
       ? null
-      : `it must be a whole number from ${least} to ${most}`;
+      : `the value must be an integer from ${least} to ${most}`;
 const oneOf =
   (...values: readonly string[]) =>
   (value: string): string | null =>
-    values.includes(value) ? null : `it must be ${values.join(' or ')}`;
+    values.includes(value) ? null : `the value must be ${values.join(' or ')}`;
 const truth = { isTruth: true, problem: oneOf('true', 'false') };
 const policyBounds = { depthMax: tableDepthMax, valuesMax: Number.POSITIVE_INFINITY };
 const json = (value: string): string | null => {
   if (exceededBound(Buffer.from(value), policyBounds) !== null)
-    return `it is nested deeper than ${tableDepthMax} levels`;
+    return `the value is nested more than ${tableDepthMax} levels deep`;
   try {
-    return typeof JSON.parse(value) === 'object' ? null : 'it must be a JSON object';
+    return typeof JSON.parse(value) === 'object' ? null : 'the value must be a JSON object';
   } catch {
-    return 'it must be a JSON object';
+    return 'the value must be a JSON object';
   }
 };
 
 export const kmsProblem =
-  'Warren does not use KMS keys. Leave the attribute out, and set encryption.key on the nodes to encrypt all stored messages';
+  'Warren does not use KMS keys. Omit the attribute, and set encryption.key on the nodes to encrypt all stored messages';
 
 const rules: { readonly [name: string]: Rule } = {
   VisibilityTimeout: { usual: '30', problem: whole(0, 43_200) },
@@ -98,7 +98,7 @@ export function readAttributes(given: Input, isFifo: boolean, before: QueueAttri
   if (after.FifoThroughputLimit === 'perMessageGroupId' && after.DeduplicationScope !== 'messageGroup')
     throw new SqsError(
       'InvalidAttributeValue',
-      'Invalid value for the parameter FifoThroughputLimit. Reason: perMessageGroupId needs DeduplicationScope messageGroup.',
+      'Invalid value for the parameter FifoThroughputLimit. Reason: perMessageGroupId requires DeduplicationScope to be messageGroup.',
     );
   return read;
 }
@@ -155,7 +155,7 @@ export function readRedrivePolicy(text: string): RedrivePolicy {
   if (typeof deadLetterTargetArn !== 'string' || !Number.isInteger(count) || count < 1 || count > 1000)
     throw new SqsError(
       'InvalidParameterValueException',
-      `Value ${text} for parameter RedrivePolicy is invalid. Reason: it needs deadLetterTargetArn, and a maxReceiveCount from 1 to 1000.`,
+      `Value ${text} for parameter RedrivePolicy is invalid. Reason: the policy requires a deadLetterTargetArn and a maxReceiveCount from 1 to 1000.`,
     );
   return { deadLetterTargetArn, maxReceiveCount: count };
 }
@@ -178,14 +178,14 @@ export function readRedriveAllowPolicy(text: string): RedriveAllowPolicy {
   const given = JSON.parse(text) as { readonly [name: string]: unknown } | null;
   const { redrivePermission = 'allowAll', sourceQueueArns = [] } = given ?? {};
   if (typeof redrivePermission !== 'string' || !allowPermissions.includes(redrivePermission))
-    throw refuse(`redrivePermission must be ${allowPermissions.join(', ')}`);
+    throw refuse(`redrivePermission must be one of ${allowPermissions.join(', ')}`);
   if (!Array.isArray(sourceQueueArns) || !sourceQueueArns.every((arn) => typeof arn === 'string'))
     throw refuse('sourceQueueArns must be a list of ARNs');
   const isByQueue = redrivePermission === 'byQueue';
   if (
     isByQueue ? sourceQueueArns.length === 0 || sourceQueueArns.length > allowedSourcesMax : sourceQueueArns.length > 0
   )
-    throw refuse(`byQueue, and nothing else, needs sourceQueueArns, 1 to ${allowedSourcesMax}`);
+    throw refuse(`sourceQueueArns must list 1 to ${allowedSourcesMax} queues if redrivePermission is byQueue, and none otherwise`);
   return { redrivePermission, sourceQueueArns };
 }
 

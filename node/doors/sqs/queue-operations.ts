@@ -295,7 +295,7 @@ function withPolicies(
     throw refuse('Dead-letter queue must be same type of queue as the source');
   const account = context.queues.accountOf(source.vhost);
   if (!allowsSource(target.notes.attributes, account, source.name))
-    throw refuse('the dead-letter queue does not allow this source');
+    throw refuse('the dead-letter queue does not allow this source queue');
   return { ...attributes, RedrivePolicy: JSON.stringify(policy) };
 }
 

@@ -88,13 +88,13 @@ export class QueueRights {
   check(principal: Principal, need: Need, queue: QueueName): void {
     if (this.has(principal, need, queue)) return;
     const what = {
-      any: 'any permission for',
-      create: 'the permission to configure',
-      configure: 'the permission to configure',
-      read: 'the permission to read',
-      write: 'the permission to write to',
-      publish: "the permission to write to the exchange 'amq.default', by which messages reach",
+      any: 'any permission on',
+      create: 'the configure permission on',
+      configure: 'the configure permission on',
+      read: 'the read permission on',
+      write: 'the write permission on',
+      publish: "the write permission on the exchange 'amq.default', which is required to send to",
     }[need];
-    throw new BrokerError('access-refused', `User '${principal.user}' lacks ${what} queue '${queue.name}'.`);
+    throw new BrokerError('access-refused', `User '${principal.user}' does not have ${what} queue '${queue.name}'.`);
   }
 }

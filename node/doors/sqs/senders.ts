@@ -62,7 +62,7 @@ export class Senders {
     const principal = { user: user.name, uid: user.uid, tags: user.tags };
     const key = this.#keys.keyOf(user.accessKeys.find(({ id }) => id === signature.keyId)!, signature.scope);
     if (key !== null) return { principal, region, remoteAddress, signed: { signature, key } };
-    const text = 'The access key was made with another cluster.secret. Make a new one.';
+    const text = 'The access key was created with a different cluster.secret. Create a new access key.';
     throw await this.#refused(signature.keyId, remoteAddress, new SqsError('UnrecognizedClientException', text));
   }
 
@@ -114,7 +114,7 @@ export class Senders {
 
 function unknownSender(signature: Signature | null): SqsError {
   const wayOut =
-    'Sign it with an access key of a Warren user (POST /api/users/NAME/access-keys). Any key works only for programs on the node itself that call localhost or an IP address, without a proxy, while the user guest has its first password.';
+    "Sign the request with a Warren user's access key (POST /api/users/NAME/access-keys). Arbitrary keys are accepted only from programs on the node's own machine that connect to localhost or an IP address without a proxy, and only while the user guest has its initial password.";
   if (signature === null) return new SqsError('AccessDeniedException', `The request is not signed. ${wayOut}`);
-  return new SqsError('UnrecognizedClientException', `The access key of the request is not known here. ${wayOut}`);
+  return new SqsError('UnrecognizedClientException', `The access key in the request is not recognized. ${wayOut}`);
 }

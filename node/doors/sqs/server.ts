@@ -29,7 +29,7 @@ export function openSqs(settings: Settings, node: StartingNode): OpenRequestDoor
     claims: (request, query) => isSqsRequest(request, query) || isCertificateRequest(request),
     answer(request, response) {
       if (service !== null && node.phase() === 'running') return service.answer(request, response);
-      const text = 'This node is starting and serves no clients yet. Try again.';
+      const text = 'This node is starting and is not accepting clients yet. Try again.';
       return answerError(request, response, new SqsError('ServiceUnavailable', text));
     },
     answerFailure: (request, response, detail) =>

@@ -157,7 +157,7 @@ export class SqsService {
   async #run({ operation, input }: Call, caller: Caller): Promise<Output> {
     const act = Object.hasOwn(operations, operation) ? operations[operation] : undefined;
     if (act === undefined)
-      throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
+      throw new SqsError('UnknownOperationException', `The operation ${operation} is unknown or not supported.`);
     let queue: QueueName | null = null;
     try {
       queue = this.#queueOf(operation, caller, input);

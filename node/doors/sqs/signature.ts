@@ -60,7 +60,7 @@ export function signatureProblem(request: RawRequest, signature: Signature, key:
   const lasts = isInQuery ? Math.min(expiresSecondsMax, Number(queryOf(request.url).get('X-Amz-Expires') ?? 0)) : 0;
   const isLate = Number.isNaN(signedAt) || now > signedAt + lasts * 1000 + clockMilliseconds;
   if (isLate || signedAt > now + clockMilliseconds)
-    return `Signature expired: ${time} is not now (${basicTimeOf(now)})`;
+    return `Signature expired: ${time} is too far from the current time (${basicTimeOf(now)})`;
   const { method, url, header, body } = request;
   const expected = sign({ method, url, header, bodySha256: sha256Of([body]) }, signature, key);
   const given = Buffer.from(signature.value, 'hex');

@@ -49,7 +49,7 @@ export const isFound = (change: Promise<void>): Promise<boolean> =>
 /** Repeats a change until it says that no other one has come between. */
 export async function untilDone(change: () => Promise<boolean>): Promise<void> {
   for (let tries = 0; tries < triesMax; tries++) if (await change()) return;
-  throw new BrokerError('unavailable', 'other requests change the same thing at the moment: try again');
+  throw new BrokerError('unavailable', 'other requests are changing the same resource concurrently: try again');
 }
 
 /** `sorted`: by their keys. */

@@ -34,13 +34,13 @@ export const withAllRights = <By extends Author>(by: By): By => ({ ...by, princi
 
 /** Throws unless the user may subscribe this address. */
 export function readAddress(principal: Principal, topic: Topic, protocol: string, endpoint: string): Address {
-  if (topic.isFifo) throw invalidParameter(`Invalid protocol type: ${protocol}. A FIFO topic takes only queues`);
+  if (topic.isFifo) throw invalidParameter(`Invalid protocol type: ${protocol}. Only queues can subscribe to a FIFO topic`);
   if (!endpoint.startsWith(`${protocol}://`) || !URL.canParse(endpoint))
     throw invalidParameter('Endpoint must match the specified protocol');
   if (!hasTag(principal, 'policymaker'))
     throw new BrokerError(
       'access-refused',
-      `User '${principal.user}' needs the tag policymaker to make nodes call an address.`,
+      `User '${principal.user}' needs the policymaker tag to subscribe an HTTP or HTTPS endpoint.`,
     );
   const { username, password } = new URL(endpoint);
   const url = endpoint.replace(/^(https?:\/\/)[^/?#\\]*@/, '$1');
@@ -75,7 +75,7 @@ export async function definePush(
 ): Promise<void> {
   const push = { vhost: topic.vhost, component: pushComponent, name };
   if (context.admin.metadata.parameters.parameter(topic.vhost, pushComponent, name) !== undefined)
-    throw invalidParameter(`Endpoint: its push would be '${name}', which is another one now. Delete that first`);
+    throw invalidParameter(`Endpoint: the subscription needs a push named '${name}', but a different push already has that name. Delete that push first`);
   const value = { topic: topic.name, ...address, attributes: JSON.stringify(attributes), pending: true };
   await context.pushes.put(by, push, value, true).catch((error) => {
     const isInvalid = error instanceof BrokerError && error.code === 'precondition-failed';
@@ -92,7 +92,7 @@ export async function changePush(
 ): Promise<boolean> {
   if (opened === null)
     throw invalidParameter(
-      'SubscriptionArn: it is sealed with another cluster secret. Unsubscribe, and subscribe again',
+      'SubscriptionArn: the subscription was encrypted with a different cluster secret. Unsubscribe, and subscribe again',
     );
   return isFound(pushes.amend(by, push, changes));
 }

@@ -22,9 +22,9 @@ export function checkMessageSize(attributes: Attributes, protocols: readonly str
   if (attributes.MaximumMessageSize === undefined) return;
   const size = sizeIn(attributes);
   if (size === null)
-    throw invalidParameter(`MaximumMessageSize: it must be an integer from ${bytes.min} to ${bytes.max}`);
+    throw invalidParameter(`MaximumMessageSize: the value must be an integer from ${bytes.min} to ${bytes.max}`);
   if (size > bytes.usual && (protocols.length > largeSubscriptionsMax || protocols.some((one) => one !== 'sqs')))
     throw invalidParameter(
-      `MaximumMessageSize: a topic that allows more than ${bytes.usual} bytes can have only queues as subscribers, and at most ${largeSubscriptionsMax}`,
+      `MaximumMessageSize: a topic that allows more than ${bytes.usual} bytes can have at most ${largeSubscriptionsMax} subscribers, and all of them must be queues`,
     );
 }

@@ -28,7 +28,7 @@ export function readNotification(topic: Topic, input: Input): Notification {
   if (message === '') throw invalidParameter('Empty message');
   const subject = textOrNone(input, 'Subject');
   if (subject !== null && !/^\P{Cc}{1,100}$/u.test(subject))
-    throw invalidParameter('Subject Reason: it must be one line of 1 to 100 characters');
+    throw invalidParameter('Subject Reason: the subject must be one line of 1 to 100 characters');
   const attributes = readAttributes(objectIn(input, 'MessageAttributes'));
   const group = printableIn(input, 'MessageGroupId');
   return {
@@ -52,7 +52,7 @@ function readSnsAttribute(name: string, given: unknown): MessageAttribute {
   const attribute = readAttribute(name, given);
   if (/^\.|\.\.|\.$/.test(name))
     throw invalidParameter(
-      `The message attribute name '${name}' must not begin or end with a period, or have two in a row.`,
+      `The message attribute name '${name}' must not begin or end with a period, or contain consecutive periods.`,
     );
   if (/^\w+\.$/.test(attribute.DataType))
     throw invalidParameter(

@@ -41,7 +41,7 @@ export const publishOperations: SnsOperations = {
     if (messages.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax)
       throw new SqsError(
         'BatchRequestTooLong',
-        `The messages may have ${bytesMax} bytes together, which is the topic's MaximumMessageSize.`,
+        `The total size of the messages cannot exceed the topic's MaximumMessageSize of ${bytesMax} bytes.`,
       );
     const sends = await prepare(context, caller, topic, messages);
     return eachOf(entries, (entry) => sends[entries.indexOf(entry)]!(), toSnsError);

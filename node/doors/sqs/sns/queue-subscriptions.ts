@@ -23,12 +23,12 @@ export function queueFor(
   field: string,
 ): string {
   const named = queueInArn(admin.metadata, arn);
-  if (named === null) throw invalidParameter(`${field}: it must be the attribute QueueArn of a queue`);
+  if (named === null) throw invalidParameter(`${field}: the value must be the QueueArn attribute of a queue`);
   if (named.vhost !== topic.vhost)
-    throw invalidParameter(`${field}: the queue is in another account than the topic. A shovel connects virtual hosts`);
+    throw invalidParameter(`${field}: the queue and the topic are in different accounts. Use a shovel to move messages between virtual hosts`);
   rights.check(principal, 'write', named);
   const queue = queues.lookUp(named);
-  if (queue === null) throw invalidParameter(`${field}: there is no queue '${named.name}'. Create it first`);
+  if (queue === null) throw invalidParameter(`${field}: queue '${named.name}' does not exist. Create it first`);
   if (queue.isFifo && !topic.isFifo)
     throw invalidParameter(`${field}: FIFO SQS Queues can not be subscribed to standard SNS topics`);
   return named.name;

@@ -49,7 +49,7 @@ export class SnsService {
     const { admin } = this.#context;
     const { operation, input } = readSnsCall(request, this.#valueBytesMax);
     if (!Object.hasOwn(snsOperations, operation))
-      throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
+      throw new SqsError('UnknownOperationException', `The operation ${operation} is unknown or not supported.`);
     if (!isInForce('notifications', admin.metadata.machineVersion))
       throw new BrokerError('unavailable', notYetInForce('notifications', 'Amazon SNS', admin.metadata));
     // The body may have taken long, and old metadata may lack a subscription.
@@ -101,7 +101,7 @@ export class SnsService {
   #topicOf(operation: string, { vhost, region }: Caller, input: Input): TopicName {
     const { topics } = this.#context;
     if (operation === 'CreateTopic') return topics.named(vhost, textIn(input, 'Name'), region);
-    if (input.PhoneNumber !== undefined) throw invalidParameter('PhoneNumber: SMS is not available');
+    if (input.PhoneNumber !== undefined) throw invalidParameter('PhoneNumber: SMS is not supported');
     const field = fieldOf(operation, input);
     const topic = topics.nameInArn(field, textIn(input, field));
     if (topic === null) throw noTopic();
@@ -115,8 +115,8 @@ export class SnsService {
     const isLookup = operation === 'CreateTopic' && this.#context.topics.find(topic) !== null;
     const needed = on.exchange ?? on.source!;
     if (this.#context.rights.of(principal, topic.vhost).has(isLookup ? 'any' : needed, 'exchange', topic.name)) return;
-    const what = needed === 'any' ? 'any permission' : `the permission '${needed}'`;
-    throw new BrokerError('access-refused', `User '${principal.user}' lacks ${what} on the exchange '${topic.name}'.`);
+    const what = needed === 'any' ? 'any permission' : `the ${needed} permission`;
+    throw new BrokerError('access-refused', `User '${principal.user}' does not have ${what} on the exchange '${topic.name}'.`);
   }
 }
 

@@ -44,7 +44,7 @@ export const subscriptionOperations: SnsOperations = {
     const protocol = textIn(input, 'Protocol').toLowerCase();
     if (!['sqs', 'http', 'https'].includes(protocol))
       throw invalidParameter(
-        `Protocol ${protocol} is not available: use sqs, http or https. A push calls a function from a queue`,
+        `Protocol ${protocol} is not supported: use sqs, http or https. To invoke a function, subscribe a queue and create a push for that queue`,
       );
     const endpoint = textIn(input, 'Endpoint');
     const attributes = changed(context, caller, topic, { protocol, endpoint, attributes: {} }, givenAttributes(input));
@@ -55,7 +55,7 @@ export const subscriptionOperations: SnsOperations = {
     if (!subscriptions.has(id)) {
       const { subscriptionsMax } = context.options;
       const full = () =>
-        new SqsError('OverLimit', `A topic may have ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
+        new SqsError('OverLimit', `A topic cannot have more than ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
       if (subscriptions.size >= subscriptionsMax) throw full();
       checkMessageSize(topic.notes.attributes, [
         protocol,
@@ -80,7 +80,7 @@ export const subscriptionOperations: SnsOperations = {
       const password = address?.headers?.authorization;
       if (url !== address?.url || (password !== undefined && password !== headers?.authorization))
         throw invalidParameter(
-          `Endpoint: its push '${name}' has another address or password. Change that, or unsubscribe first`,
+          `Endpoint: the subscription's push '${name}' has a different URL or password. Update the push, or unsubscribe first`,
         );
       if (one.isPending) await askToConfirm(context, caller, topic, one);
     }
@@ -165,7 +165,7 @@ function get({ subscriptions }: SnsContext, topic: TopicName, id: string): Subsc
 
 function checkOwner({ principal }: Caller, one: Subscription): void {
   if (one.protocol !== 'sqs' && !isOwner(principal, one))
-    throw new BrokerError('access-refused', `The subscription belongs to another user than '${principal.user}'.`);
+    throw new BrokerError('access-refused', `The subscription does not belong to user '${principal.user}'.`);
 }
 
 /** Throws unless the result is valid, and the caller may use a new dead-letter queue. */

@@ -50,8 +50,8 @@ export const topicOperations: SnsOperations = {
   async CreateTopic(context, caller, input, named) {
     const { vhost, name } = named;
     if (!isTopicName(name))
-      throw invalidParameter('Topic Name: it must have 1 to 255 letters, digits, hyphens or underscores');
-    if (input.DataProtectionPolicy) throw invalidParameter('DataProtectionPolicy is not available: leave it out');
+      throw invalidParameter('Topic Name: the name must consist of 1 to 255 letters, digits, hyphens or underscores');
+    if (input.DataProtectionPolicy) throw invalidParameter('DataProtectionPolicy is not supported: omit it');
     const attributes = withChanges({}, givenAttributes(input));
     const tags = withTags({}, input);
     checkAttributes(name, { ...context.topics.find(named)?.notes.attributes, ...attributes }, attributes);
@@ -74,7 +74,7 @@ export const topicOperations: SnsOperations = {
     }
     const notes = context.topics.find(named)?.notes;
     if (notes === undefined)
-      throw invalidParameter(`Topic Name: '${name}' is an exchange that SNS has not made. Choose another name`);
+      throw invalidParameter(`Topic Name: '${name}' is an existing exchange that was not created through SNS. Choose another name`);
     if (!hasAll({ ...usual, ...notes.attributes }, attributes))
       throw invalidParameter('Attributes Reason: Topic already exists with different attributes');
     if (Object.entries(tags).some(([key, value]) => notes.tags[key] !== value))
@@ -210,20 +210,20 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
   const isFifo = topic.endsWith('.fifo');
   if (isFifo !== (attributes.FifoTopic === 'true'))
     throw invalidParameter(
-      'Fifo Topic names must end with .fifo, and only these have the attribute FifoTopic with true',
+      'Fifo Topic names must end with .fifo, and the FifoTopic attribute must be true for FIFO topics only',
     );
   for (const [name, text] of Object.entries(attributes)) {
     // An earlier release has stored any text for these.
     if (otherChoices.has(name) && given[name] === undefined) continue;
     const allowed = otherChoices.get(name) ?? choices.get(name)?.slice(0, isFifo ? 2 : 1);
-    if (allowed === undefined && !inert.test(name)) throw invalidParameter(`AttributeName: ${name} is not available`);
+    if (allowed === undefined && !inert.test(name)) throw invalidParameter(`AttributeName: ${name} is not supported`);
     if (allowed?.includes(text) === false)
-      throw invalidParameter(`${name}: for this topic it must be ${allowed.join(' or ')}`);
+      throw invalidParameter(`${name}: for this topic the value must be ${allowed.join(' or ')}`);
     if (name.endsWith('Policy')) policyIn(attributes, name);
   }
   for (const [name, text] of Object.entries(given))
     if (name.endsWith('SampleRate') && !/^(100|\d{0,2})$/.test(text))
-      throw invalidParameter(`${name}: it must be a whole number from 0 to 100`);
+      throw invalidParameter(`${name}: the value must be an integer from 0 to 100`);
   readTerms({}, given.DeliveryPolicy);
   const problem = policyProblem(given.Policy);
   if (problem !== null) throw invalidParameter(`Policy: ${problem}`);
@@ -231,16 +231,16 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
 
 function policyIn(attributes: Attributes, name: string): object {
   if (exceededBound(Buffer.from(attributes[name]!), policyBounds) === null) return objectIn(attributes, name);
-  throw invalidParameter(`${name}: it may have ${policyBounds.depthMax} levels and ${policyBounds.valuesMax} values`);
+  throw invalidParameter(`${name}: the JSON cannot have more than ${policyBounds.depthMax} levels or ${policyBounds.valuesMax} values`);
 }
 
 function withTags(tags: Attributes, { Tags = [] }: Input): Attributes {
   const given = [Tags].flat().map((tag) => [textIn(Object(tag), 'Key'), textIn(Object(tag), 'Value')] as const);
   if (new Map(given).size < given.length) throw invalidParameter('Duplicated keys are not allowed.');
   if (given.some(([key, value]) => key === '' || key.length > 128 || value.length > 256))
-    throw invalidParameter('Tags: a key has 1 to 128 characters, and a value up to 256');
+    throw invalidParameter('Tags: a key must be 1 to 128 characters long, and a value cannot be longer than 256 characters');
   const all = { ...tags, ...Object.fromEntries(given) };
-  if (Object.keys(all).length > tagsMax) throw new SqsError('TagLimitExceeded', `A topic may have ${tagsMax} tags.`);
+  if (Object.keys(all).length > tagsMax) throw new SqsError('TagLimitExceeded', `A topic cannot have more than ${tagsMax} tags.`);
   return all;
 }
 
