@@ -148,10 +148,10 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
       takesForeign: 'from queues',
       confirmed: (first, last, ok) => {
         if (ok) return this.#confirmed(first, last);
-        const text = 'a queue has no majority of its replicas, and may not have taken a message';
+        const text = 'a message may not have been stored, because a queue has no quorum';
         this.#failAt(first, new BrokerError('unavailable', text));
       },
-      full: (tag) => this.#failAt(tag, new BrokerError('limit-reached', 'a queue is full, and did not take a message')),
+      full: (tag) => this.#failAt(tag, new BrokerError('limit-reached', 'a queue is full and rejected a message')),
       returned: (message, tag, wasRouted) => {
         // A queue that is deleted at this moment would have taken the message with it.
         if (!wasRouted) this.#failAt(tag, noQueue(readKey(message).routingKey));
@@ -166,7 +166,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
       cancelled: (consumer, reason) => deliveries.cancelled(consumer, reason),
     });
     // A limit of channels has ended the connection.
-    if (!this.#isAlive) throw new BrokerError('not-allowed', 'the connection has ended');
+    if (!this.#isAlive) throw new BrokerError('not-allowed', 'the connection is closed');
     return this.#channel;
   }
 
@@ -274,7 +274,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     const isConnect = command === 'CONNECT' || command === 'STOMP';
     if (isConnect !== (this.stage === 'connect'))
       throw malformed(
-        isConnect ? `${command} comes a second time` : `the client began with ${command} instead of CONNECT`,
+        isConnect ? `the client sent ${command} a second time` : `the first frame must be CONNECT, not ${command}`,
       );
     if (command === 'ACK' || command === 'NACK') return this.#acknowledge(frame);
     this.#passSettlements();
@@ -338,7 +338,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     const session = broker.openSession(info, this);
     if (!session.ok) {
       const { code, detail } = session.error;
-      const hint = `. The header 'host' names the virtual host, unless stomp.vhost.aliases has its value`;
+      const hint = ". The 'host' header selects the virtual host, unless its value is listed in stomp.vhost.aliases";
       throw code === 'not-allowed' && vhost !== this.service.options.vhost
         ? new BrokerError(code, detail + hint)
         : session.error;
@@ -426,7 +426,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     if (
       acknowledgements.some(({ subscription, tag }) => !subscription.hasLostQueues && !subscription.unsettled!.has(tag))
     ) {
-      const text = 'nothing was committed: a message to acknowledge was settled outside of the transaction';
+      const text = 'nothing was committed: a message acknowledged in the transaction was already settled outside it';
       throw new BrokerError('precondition-failed', text);
     }
     const settlements: HeldSettlement[] = [];
@@ -505,7 +505,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     // The reason of a refused login is for the log.
     const text =
       error.code === 'login-refused'
-        ? "the login was refused: check the headers login and passcode, or the node's log"
+        ? "the login was rejected: check the login and passcode headers, or see the node's log"
         : error.detail;
     const known = this.#reader.version === null ? `version:${versions.toReversed()}\n` : '';
     // Before CONNECTED a client knows no version, and so no escapes.
@@ -527,7 +527,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#deliveries.close();
     if (!this.#backlog.hasUnparsed) this.#reader.stop();
     this.#backlog.leave('stomp.assembly.bytes.max', (why) =>
-      this.lost(new BrokerError('resource-error', `the last frames of a client that has left are dropped: ${why}`)),
+      this.lost(new BrokerError('resource-error', `dropped the remaining frames from a disconnected client: ${why}`)),
     );
     this.#proceed();
   }
@@ -542,7 +542,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     if (this.#isAlive) {
       const isUsual = error?.code === 'login-refused' || error?.code === 'connection-forced';
       if (error !== null && !isUsual)
-        this.#host.warn({ user: this.user, reason: error.detail }, 'STOMP client is disconnected');
+        this.#host.warn({ user: this.user, reason: error.detail }, 'disconnected a STOMP client');
       this.#setStage('closing', isUsual ? error : null);
       this.#forgetLogin?.();
       this.#backlog.close();

@@ -92,7 +92,7 @@ export class Deliveries implements SubscriberEvents {
     const { service, writer, sessionId } = this.#client;
     const { subscriptionsMax } = service.options;
     if (this.#byNumber.size >= subscriptionsMax) {
-      const text = `a connection may have ${subscriptionsMax} subscriptions (stomp.subscriptions.max), with its temporary queues and ended ones that wait for an ACK`;
+      const text = `a connection cannot have more than ${subscriptionsMax} subscriptions (stomp.subscriptions.max), including temporary queues and canceled subscriptions that are waiting for an ACK`;
       throw new BrokerError('limit-reached', text);
     }
     const number = ++this.#lastNumber;
@@ -127,7 +127,7 @@ export class Deliveries implements SubscriberEvents {
       unsettled,
       () => subscription.nextTag,
       (_consumer, _runs, milliseconds) => {
-        const text = `the subscription ${quoted(name)} has not acknowledged a message for ${milliseconds} ms (x-consumer-timeout, consumer.timeout.milliseconds)`;
+        const text = `the subscription ${quoted(name)} did not acknowledge a message within ${milliseconds} ms (x-consumer-timeout, consumer.timeout.milliseconds)`;
         this.#client.fail(new BrokerError('precondition-failed', text));
       },
     );
@@ -197,7 +197,7 @@ export class Deliveries implements SubscriberEvents {
   cancelled(consumer: number, reason?: BrokerError): void {
     const subscription = this.#byConsumer.get(consumer);
     if (subscription === undefined || subscription.hasEnded || this.isStopped) return;
-    const text = `the subscription ${quoted(subscription.name)} has ended: ${reason?.detail ?? 'its queue was deleted'}`;
+    const text = `the subscription ${quoted(subscription.name)} was canceled: ${reason?.detail ?? 'its queue was deleted'}`;
     this.#client.fail(new BrokerError(reason?.code ?? 'not-found', text));
   }
 
@@ -248,7 +248,7 @@ export class Deliveries implements SubscriberEvents {
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
     const isShort = isCrowded(service, subscribersBytesMax, false);
     if (writer.output.bytes - writer.output.room < (isShort ? socketBufferBytesMax : subscriberBytesMax)) return true;
-    const text = `the client reads its topics too slowly (stomp.${isShort ? 'subscribers' : 'subscriber'}.bytes.max): subscribe with ack:client, and messages wait in a queue`;
+    const text = `the client is reading topic messages too slowly (stomp.${isShort ? 'subscribers' : 'subscriber'}.bytes.max): subscribe with ack:client so that messages wait in a queue`;
     this.#client.fail(new BrokerError('resource-error', text));
     return false;
   }
@@ -274,7 +274,7 @@ export class Deliveries implements SubscriberEvents {
     if (service.waitingBytes > subscribersBytesMax)
       throw new BrokerError(
         'resource-error',
-        'too much waits for slow clients (stomp.subscribers.bytes.max): browse later',
+        'too much data is buffered for slow clients (stomp.subscribers.bytes.max): try browsing again later',
       );
     let [count, bytes] = [0, sentBytes];
     for (let work = 0; count < all.length && work < browsedBytesPerTurnMax; count++) {
@@ -305,13 +305,13 @@ export class Deliveries implements SubscriberEvents {
     const id = required(frame, header);
     const [, session, number, digits] = /^([^.]+)\.(\d+)\.(\d+)$/.exec(id) ?? [];
     if (session !== sessionId || Number(number) > this.#lastNumber)
-      throw invalid(header, id, 'this connection has sent no such message. Those of an earlier one come again');
+      throw invalid(header, id, 'no such message was delivered on this connection. Unacknowledged messages from an earlier connection are redelivered');
     const subscription = this.#byNumber.get(Number(number));
     if (subscription === undefined) return null;
     const tag = Number(digits);
-    if (subscription.unsettled === null) throw invalid(header, id, 'its subscription has ack:auto');
+    if (subscription.unsettled === null) throw invalid(header, id, "the message's subscription uses ack:auto");
     if (!subscription.unsettled.has(tag))
-      throw invalid(header, id, 'that message was acknowledged before, or never sent');
+      throw invalid(header, id, 'that message was already acknowledged or was never delivered');
     if (command === 'ACK') return { subscription, tag, settlement: 'accept' };
     const requeues = flagIn(headers, 'requeue') ?? service.options.requeues;
     return { subscription, tag, settlement: requeues ? 'requeue' : 'discard' };

@@ -52,7 +52,7 @@ export function destinationsOf(
 ): Destination[] {
   const parts = splitComposite(text, destinationsMax + 1);
   if (parts.length > destinationsMax)
-    throw invalid('destination', text, `may name ${destinationsMax} at most (stomp.destinations.max)`);
+    throw invalid('destination', text, `cannot list more than ${destinationsMax} destinations (stomp.destinations.max)`);
   return [...new Set(parts)].map((part) => destinationOf(part, stated, names));
 }
 
@@ -70,13 +70,13 @@ function destinationOf(text: string, stated: DestinationType | null, names: Know
   if (stated !== null && type !== null && type !== stated)
     throw wrongDestination(
       text,
-      `is a ${type}, but the frame's routing type is that of a ${stated}: change one of the two`,
+      `is a ${type}, but the frame's routing type specifies a ${stated}: change the destination or the routing type`,
     );
   // Clients that state no routing type use the queue, so they would never meet this client.
   if (prefix === '' && stated === 'topic' && names.hasQueue(key!))
     throw wrongDestination(
       text,
-      'is MULTICAST here, but a queue has that name: write /topic/NAME in all clients of the topic',
+      "is used as MULTICAST, but a queue with that name exists: use /topic/NAME in all of the topic's clients",
     );
   if (kind === 'temporary') return { ...address, key: text };
   return { ...address, kind: kind !== 'exchange' && key === directReplyTo ? 'temporary' : kind, key: key ?? '' };

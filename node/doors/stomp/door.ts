@@ -12,10 +12,10 @@ export const stompDoor: ConnectionDoor = {
   name: 'STOMP',
   rights: {
     'publish messages': ['SEND', 'COMMIT'],
-    'receive messages': ['SUBSCRIBE to a queue, or with one', 'SEND with a temporary queue'],
-    'look at waiting messages': ['SUBSCRIBE with browser'],
+    'receive messages': ['SUBSCRIBE that consumes from a queue', 'SEND with a temporary queue'],
+    'look at waiting messages': ['SUBSCRIBE with browser:true'],
     'settle received messages': ['ACK', 'NACK'],
-    'declare and delete queues': ['SEND or SUBSCRIBE that declares a queue', 'UNSUBSCRIBE that deletes one'],
+    'declare and delete queues': ['SEND or SUBSCRIBE that declares a queue', 'UNSUBSCRIBE that deletes a queue'],
     'bind and unbind': ['SUBSCRIBE to a topic or an exchange'],
     'connect, and use channels': ['CONNECT', 'STOMP', 'UNSUBSCRIBE', 'BEGIN', 'ABORT', 'DISCONNECT'],
   },
@@ -24,7 +24,7 @@ export const stompDoor: ConnectionDoor = {
   ports: (settings) => [
     {
       ...readPort(settings, 'stomp.port', 'stomp.host', 'amqp.host'),
-      ...{ protocol: 'stomp', hasTls: false, purpose: "STOMP's clients", launched: { usual: 61_613, offset: 13_000 } },
+      ...{ protocol: 'stomp', hasTls: false, purpose: 'STOMP clients', launched: { usual: 61_613, offset: 13_000 } },
     },
     {
       ...readPort(settings, 'stomp.tls.port', 'stomp.tls.host', 'stomp.host', 'amqp.host'),

@@ -107,7 +107,7 @@ export class FrameReader {
     this.#isLineEmpty = isLineEmpty;
     const most = this.version === null ? this.#options.connectBytesMax : this.#options.headersBytesMax;
     if (this.#held.bytes + end - start > most)
-      return this.#refuse(newFrame(), tooLarge('the headers of a frame have', most, 'headers'));
+      return this.#refuse(newFrame(), tooLarge("the frame's headers are", most, 'headers'));
     if (end === chunk.length) {
       this.#held.add(chunk.subarray(start), most);
       return end;
@@ -118,7 +118,7 @@ export class FrameReader {
       return this.#refuse(frame, malformed(`${frame.command} has no empty line after its headers`));
     const length = frame.command === 'SEND' ? frame.headers.get('content-length') : undefined;
     if (length !== undefined && !/^ *\d+ *$/.test(length))
-      return this.#refuse(frame, malformed(`the header 'content-length' is ${quoted(length)}, and no number of bytes`));
+      return this.#refuse(frame, malformed(`the header 'content-length' is ${quoted(length)}, but must be a number of bytes`));
     this.#length = length === undefined ? -1 : Number(length);
     if (this.#length > this.#bodyBytesMax) return this.#refuseBody(frame);
     this.#frame = frame;
@@ -135,7 +135,7 @@ export class FrameReader {
       return end;
     }
     if (chunk[end] !== NUL) {
-      const text = `the body is longer than the header 'content-length' says: that counts bytes, not characters`;
+      const text = "the body is longer than the 'content-length' header specifies: the header counts bytes, not characters";
       return this.#refuse(frame, malformed(text));
     }
     frame.body = this.#whole(chunk.subarray(start, end));
@@ -158,7 +158,7 @@ export class FrameReader {
 
   #refuseBody(frame: Frame): number {
     const setting = this.version === null ? 'headers' : 'body';
-    return this.#refuse(frame, tooLarge(`the body of ${frame.command} has`, this.#bodyBytesMax, setting));
+    return this.#refuse(frame, tooLarge(`the body of ${frame.command} is`, this.#bodyBytesMax, setting));
   }
 
   #refuse(frame: Frame, problem: BrokerError): number {
@@ -178,7 +178,7 @@ const newFrame = (): Frame => ({
 });
 
 const tooLarge = (what: string, most: number, setting: 'headers' | 'body'): BrokerError =>
-  new BrokerError('content-too-large', `${what} over ${most} bytes (stomp.${setting}.bytes.max)`);
+  new BrokerError('content-too-large', `${what} larger than ${most} bytes (stomp.${setting}.bytes.max)`);
 
 /** Reads on after a bad header: the ERROR needs the header `receipt`. Each text is read by itself, so that it does not keep the others in memory. */
 function readHead(head: Buffer, version: Version | null, headersMax: number): Frame {
@@ -192,11 +192,11 @@ function readHead(head: Buffer, version: Version | null, headersMax: number): Fr
     if (start === 0) {
       const word = head.toString('utf8', 0, end);
       frame.command = commands.find((command) => command === word) ?? null;
-      if (frame.command === null) frame.problem = malformed(`${quoted(word)} is no command of a STOMP client`);
+      if (frame.command === null) frame.problem = malformed(`${quoted(word)} is not a STOMP client command`);
     } else if (end > start && ++count > headersMax) {
       frame.problem ??= new BrokerError(
         'content-too-large',
-        `a frame has over ${headersMax} headers (stomp.headers.max)`,
+        `a frame has more than ${headersMax} headers (stomp.headers.max)`,
       );
       break;
     } else if (split > start) {
@@ -204,9 +204,9 @@ function readHead(head: Buffer, version: Version | null, headersMax: number): Fr
       const value = textOf(frame, head.toString('utf8', split + 1, end), version, name);
       if (!headers.has(name)) headers.set(name, version === '1.0' ? value.trim() : value);
       if ((name.includes('\ufffd') || value.includes('\ufffd')) && !isUtf8(head.subarray(start, end)))
-        frame.problem ??= malformed(`the header ${quoted(name)} is not in UTF-8`);
+        frame.problem ??= malformed(`the header ${quoted(name)} is not valid UTF-8`);
     } else if (end > start)
-      frame.problem ??= malformed(`the header ${quoted(head.toString('utf8', start, end))} must be NAME:VALUE`);
+      frame.problem ??= malformed(`the header ${quoted(head.toString('utf8', start, end))} must have the form NAME:VALUE`);
   }
   frame.heldBytes += head.length + headers.size * headerBytes;
   return frame;
@@ -219,7 +219,7 @@ function textOf(frame: Frame, text: string, version: Version | null, name = text
     const character = unescaped[sequence];
     if (character === undefined && frame.command !== 'STOMP')
       frame.problem ??= malformed(
-        `the header ${quoted(name)} has the unknown escape ${sequence}: write a backslash twice`,
+        `the header ${quoted(name)} contains the unknown escape sequence ${sequence}: escape a backslash by doubling it`,
       );
     return character ?? sequence;
   });

@@ -11,7 +11,7 @@ export function versionOf(headers: Headers): Version {
   const accepted = headers.get('accept-version') ?? '1.0';
   const offered = accepted.split(',').map((version) => version.trim());
   const version = versions.find((known) => offered.includes(known));
-  if (version === undefined) throw invalid('accept-version', accepted, `must name one of ${versions.join(', ')}`);
+  if (version === undefined) throw invalid('accept-version', accepted, `must include one of ${versions.join(', ')}`);
   return version;
 }
 

@@ -23,7 +23,7 @@ export function required({ command, headers }: Frame, name: string): string {
 export function shortIn(headers: Headers, name: string): string | undefined {
   const value = headers.get(name);
   if (value === undefined || isShort(value)) return value;
-  throw invalid(name, value, `may have ${nameBytesMax} bytes at most`);
+  throw invalid(name, value, `cannot be longer than ${nameBytesMax} bytes`);
 }
 
 /** Python's clients write `True`. */
@@ -46,5 +46,5 @@ export function integerIn(headers: Headers, name: string, least = Number.NEGATIV
   const value = headers.get(name);
   const number = integerOf(value);
   if (value === undefined || (number !== undefined && number >= least)) return number;
-  throw invalid(name, value, `must be a whole number${Number.isFinite(least) ? ` from ${least} on` : ''}`);
+  throw invalid(name, value, `must be a whole number${Number.isFinite(least) ? ` of at least ${least}` : ''}`);
 }

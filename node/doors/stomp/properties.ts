@@ -78,7 +78,7 @@ export function propertiesOf(given: Headers, bodyType: BodyType, now: number): M
   const table: Record<string, ArgumentValue> = Object.create(null);
   for (const [name, text] of headers) {
     if (frameHeaders.has(name)) continue;
-    if (!isShort(name)) throw malformed(`the name of the header ${quoted(name)} has over ${nameBytesMax} bytes`);
+    if (!isShort(name)) throw malformed(`the name of the header ${quoted(name)} is longer than ${nameBytesMax} bytes`);
     const property = propertyNames.get(name);
     const value = property && propertyValue(property, text);
     if (value === undefined) table[name] = text;
@@ -103,7 +103,7 @@ function propertyValue(property: keyof MessageProperties, text: string): string 
 function takeDelay(headers: Headers, now: number): number {
   for (const name of ['AMQ_SCHEDULED_REPEAT', 'AMQ_SCHEDULED_CRON'])
     if (!['', '0'].includes(headers.get(name) ?? ''))
-      throw new BrokerError('not-implemented', `the header '${name}' is not available: a message is delayed only once`);
+      throw new BrokerError('not-implemented', `the header '${name}' is not supported: a message can be delayed, but not scheduled repeatedly`);
   const [delay, classicTime, artemisTime] = ['AMQ_SCHEDULED_DELAY', ...timeHeaders].map((name) => {
     const value = integerIn(headers, name, 0);
     headers.delete(name);

@@ -11,7 +11,7 @@ import type { Headers } from './frames.ts';
 import { flagIn, invalid } from './headers.ts';
 
 const unavailable = (header: string, rest: string) =>
-  new BrokerError('not-implemented', `the header '${header}' is not available${rest}`);
+  new BrokerError('not-implemented', `the header '${header}' is not supported${rest}`);
 
 /** Returns the selector for the subscription's bindings and for its consumers of queues. Headers of STOMP are texts, so it compares them with numbers too, as in ActiveMQ. */
 export function selectorIn(
@@ -21,13 +21,13 @@ export function selectorIn(
 ): Pick<ConsumeRequest, 'selector' | 'selects'> {
   const local = ['activemq.noLocal', 'no-local'].find((name) => flagIn(headers, name));
   if (local !== undefined)
-    throw unavailable(local, ': mark your messages with a header, and leave them out by a selector');
+    throw unavailable(local, ': add a header to your own messages, and exclude them with a selector');
   const text = headers.get('selector')?.trim();
   if (!text) return {};
   if (flagIn(headers, 'browser')) throw unavailable('selector', ' for a browser: filter its messages in the client');
   const exchanges = destinations.filter(({ kind }) => kind === 'exchange');
   if (exchanges.some(({ exchange }) => exchange !== subscribersExchange))
-    throw unavailable('selector', ' here: only a subscription to a queue or to /topic/ can have it');
+    throw unavailable('selector', ' for this destination: selectors work only on queues and /topic/ destinations');
   if (exchanges.length > 0 && headers.get('x-queue-name'))
     throw unavailable('selector', " with 'x-queue-name': the subscribers share that queue");
   const selector = text.startsWith(convertingPrefix) ? text : convertingPrefix + text;

@@ -91,7 +91,7 @@ export class Subscriptions {
       throw invalid(
         'transformation',
         transformation,
-        'Warren does not convert bodies: remove the header, and let the JMS producer send JSON or XML in a TextMessage',
+        'Warren does not convert bodies: remove the header, and have the JMS producer send JSON or XML in a TextMessage',
       );
     const selection = selectorIn(headers, destinations, this.#client.service.options.selectorLimits);
     const terms = consumerTerms(headers, this.#client.service.options.prefetch);
@@ -100,7 +100,7 @@ export class Subscriptions {
     const name = id ?? shortIn(headers, 'destination')!;
     const isUnasked = text === name && this.#temporary.get(name)?.isUnasked === true;
     if (this.#running.has(name) && !isUnasked)
-      throw invalid(id === undefined ? 'destination' : 'id', name, 'a subscription has that already');
+      throw invalid(id === undefined ? 'destination' : 'id', name, 'another subscription already uses that value');
     const subscription = this.#deliveries.open(name, id, ack, keepsSlashes);
     if (flagIn(headers, 'browser')) return this.#browse(subscription, text, destinations);
     const running: Running = { subscription, text: isShort(text) ? text : null, queue: null, isChosen: false };
@@ -166,7 +166,7 @@ export class Subscriptions {
     const named = areTopics ? asked : null;
     const durable = named !== null || isDurable(headers);
     if (asked !== null && !durable)
-      throw invalid('destination', headers.get('destination')!, 'only topics last by a name: add durable:true');
+      throw invalid('destination', headers.get('destination')!, 'a subscription name makes only topic subscriptions durable: add durable:true');
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
     const keys = all.map(({ key }) => key).join();
@@ -189,7 +189,7 @@ export class Subscriptions {
     }
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
-      const text = `so many subscriptions can match one message (stomp.overlap.max) that this one needs a queue, which the user may not declare`;
+      const text = 'too many subscriptions can match the same message (stomp.overlap.max), so this subscription needs a queue, which the user does not have permission to declare';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -256,7 +256,7 @@ export class Subscriptions {
       .filter(({ pattern }) => patterns.includes(pattern))
       .map(({ arguments: given }) => given[SelectiveArgument.selector]);
     if (stored.length === 0 || stored.includes(selector)) return;
-    const text = `the durable subscription in queue '${name}' has another selector: choose another id, or delete that queue first`;
+    const text = `the durable subscription in queue '${name}' has a different selector: choose another id, or delete that queue first`;
     throw new BrokerError('resource-locked', text);
   }
 
@@ -266,7 +266,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has another topic or selector, and this connection has waited for a name: connect again to change it`;
+      const text = `the subscription in queue '${name}' has a different topic or selector. This connection cannot change it after waiting for a subscription name to become free: reconnect to change it`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));
@@ -292,7 +292,7 @@ export class Subscriptions {
     const client = this.#client;
     const { kind, key } = destination!;
     if (other !== undefined || (kind !== 'queue' && kind !== 'existing'))
-      throw invalid('destination', text, 'a browser looks at one queue');
+      throw invalid('destination', text, 'a browser must specify exactly one queue');
     const { service } = client;
     const { browsedMax, subscriberBytesMax } = service.options;
     if (this.#deliveries.isStopped || (kind === 'queue' && !client.subscriber.hasQueue(key)))
@@ -323,7 +323,7 @@ export class Subscriptions {
   withTemporary(name: string, then: (queue: string) => void): void {
     const known = this.temporaryQueue(name);
     if (known !== undefined) return then(known);
-    if (this.#running.has(name)) throw invalid('reply-to', name, 'a subscription to something else has that id');
+    if (this.#running.has(name)) throw invalid('reply-to', name, 'a subscription to a different destination already uses that id');
     const subscription = this.#deliveries.open(name, name, 'auto', false);
     this.#running.set(name, { subscription, text: name, queue: null, isChosen: false });
     this.#attachTemporary(subscription, name, consumerTerms(noHeaders, 0), () => {
@@ -337,7 +337,7 @@ export class Subscriptions {
     const client = this.#client;
     const known = this.#temporary.get(name);
     if (known?.isUnasked === false)
-      throw invalid('destination', name, 'that temporary queue has a subscription already');
+      throw invalid('destination', name, 'that temporary queue already has a subscription');
     const consume = (queue: string) =>
       this.#consume(owner, queue, terms, () => {
         this.#temporary.set(name, { queue, owner, isUnasked: false });
@@ -362,7 +362,7 @@ export class Subscriptions {
     const name = headers.get('id') ?? headers.get('destination') ?? named ?? required(frame, 'id');
     const running = this.#running.get(name) ?? (headers.has('id') ? undefined : this.#subscribedTo(name));
     if (running === undefined && named === null && isDurable(headers))
-      throw invalid('id', name, 'this connection has no such subscription: SUBSCRIBE first, to delete a durable one');
+      throw invalid('id', name, 'this connection has no such subscription: to delete a durable subscription, SUBSCRIBE to it first');
     const isKept = running?.isChosen === true && headers.get('x-queue-name') !== running.queue;
     const queue = named ?? (isDurable(headers) && !isKept ? running!.queue : null);
     const deleteQueue = () => {

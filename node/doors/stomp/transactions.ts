@@ -42,7 +42,7 @@ export class Transactions {
   }
 
   begin(name: string): void {
-    if (this.#open.has(name)) throw invalid('transaction', name, 'that transaction has begun before');
+    if (this.#open.has(name)) throw invalid('transaction', name, 'that transaction is already open');
     const transaction = { publishes: [], acknowledgements: [], covered: new Map(), heldBytes: 0 };
     this.#count(transaction, transactionBytes + name.length);
     this.#open.set(name, transaction);
@@ -91,7 +91,7 @@ export class Transactions {
 
   #count(transaction: Transaction, bytes: number): void {
     if (this.heldBytes + bytes > this.#bytesMax) {
-      const text = `the open transactions hold over ${this.#bytesMax} bytes (stomp.transactions.bytes.max): commit sooner`;
+      const text = `the open transactions exceed ${this.#bytesMax} bytes (stomp.transactions.bytes.max): commit sooner`;
       throw new BrokerError('resource-error', text);
     }
     transaction.heldBytes += bytes;
