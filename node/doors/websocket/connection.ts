@@ -182,7 +182,7 @@ export class WebSocketConnection implements Connection, Sender {
     this.#hasMessageInChunk = true;
     if (this.#isClosing || message.length === 0) return;
     if (!isBinary && this.#options.frames === 'binary')
-      return this.#refuse(CloseCode.unsupportedData, 'the subprotocol takes binary messages, and no text');
+      return this.#refuse(CloseCode.unsupportedData, 'the subprotocol accepts only binary messages, not text');
     this.#hasSpoken = true;
     this.#messages.push(message);
     this.#messagesBytes += message.length;
@@ -260,7 +260,7 @@ export class WebSocketConnection implements Connection, Sender {
   }
 
   fail(): void {
-    const reason = 'a large message took too long while others waited (websocket.assembly.bytes.max)';
+    const reason = 'a large message arrived too slowly while other messages were waiting (websocket.assembly.bytes.max)';
     this.#refuse(CloseCode.tryAgainLater, reason);
   }
 

@@ -5,7 +5,7 @@ import type { RequestDoor } from '../door.ts';
 
 const served = [
   ['websocket', { protocol: 'ws', purpose: 'WebSocket clients' }],
-  ['websocket.stomp', { protocol: 'ws/stomp', purpose: "STOMP's clients by WebSocket" }],
+  ['websocket.stomp', { protocol: 'ws/stomp', purpose: 'STOMP over WebSocket clients' }],
 ] as const;
 
 export const webSocketDoor: RequestDoor = {

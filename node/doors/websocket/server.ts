@@ -93,14 +93,14 @@ class Upgrades implements HttpUpgrades {
     const { socket, headers } = request;
     const phase = this.#node.phase();
     if (this.#serving === null || phase !== 'running')
-      return refuse(socket, [503, phase, `this node is ${phase}, and takes no clients: try again, or another node`]);
+      return refuse(socket, [503, phase, `this node is ${phase} and is not accepting clients: try again, or connect to another node`]);
     const { targets, pages } = this.#serving;
     const offered = (headers['sec-websocket-protocol'] ?? '').split(',').map((name) => name.trim());
     const known = targets.flatMap(({ subprotocols }) => subprotocols);
     const subprotocol = known.find((name) => offered.includes(name));
     if (subprotocol === undefined) {
       const names = known.filter((name) => name !== '').join(', ');
-      return refuse(socket, [400, 'bad_request', `Sec-WebSocket-Protocol must name one of ${names}`]);
+      return refuse(socket, [400, 'bad_request', `Sec-WebSocket-Protocol must include one of ${names}`]);
     }
     const target = targets.find(({ subprotocols }) => subprotocols.includes(subprotocol))!;
     const refusal = this.#refusalOf(socket, protocol, target);
@@ -116,7 +116,7 @@ class Upgrades implements HttpUpgrades {
         ...{ remoteAddress, localAddress: formatAddress(socket.localAddress, socket.localPort) },
         ...{ certificate: certifiedName(socket), frames, assembly: this.#assembly, handshakes: listener.handshakes },
         loginBytesMax: Math.max(this.#settings['websocket.login.bytes.max'], 2 * tokenBytesMax(this.#settings)),
-        warn: (reason) => listener.log.warn({ remoteAddress, reason }, 'WebSocket client is disconnected'),
+        warn: (reason) => listener.log.warn({ remoteAddress, reason }, 'disconnected a WebSocket client'),
       });
       const web = { guard: guardOf(headers, pages), loggedIn: () => connection.loggedIn() };
       listener.accept(connection, { hasTls: socket instanceof TLSSocket, web });
@@ -128,12 +128,12 @@ class Upgrades implements HttpUpgrades {
     if (protocol === 'ws/stomp') {
       if (name !== 'stomp') return [404, 'not-found', 'this port serves only STOMP: use websocket.port'];
     } else if (!this.#settings[key].includes(name))
-      return [404, 'not-found', `this port does not serve ${name} by WebSocket: add it to ${key}`];
+      return [404, 'not-found', `this port does not serve ${name} over WebSocket: add it to ${key}`];
     if (socket instanceof TLSSocket && !socket.authorized) {
       if (socket.getPeerX509Certificate() !== undefined)
-        return [403, 'access-refused', `the client's certificate is refused: ${socket.authorizationError}`];
+        return [403, 'access-refused', `the client certificate was rejected: ${socket.authorizationError}`];
       if (this.#settings['tls.clients'] === 'required')
-        return [403, 'access-refused', 'clients must show a certificate (tls.clients), at websocket.tls.port'];
+        return [403, 'access-refused', 'a client certificate is required (tls.clients): connect to websocket.tls.port and present one'];
     }
     // The parent of several processes counts connections by their port, so each process keeps to its share.
     if (listener.clients.size < Math.ceil(listener.connectionsMax / (1 + this.#node.others().length))) return null;
