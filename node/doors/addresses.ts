@@ -15,7 +15,7 @@ export function addressOf({ address = '', hosts, port }: DoorPort, nodeHost: str
 export const schemeOf = ({ protocol, hasTls }: DoorPort): string => (hasTls ? `${protocol}s` : protocol);
 
 /** The clients of a port, for messages. */
-export const clientsOf = ({ purpose, protocol }: DoorPort): string => purpose ?? `clients of ${protocol}`;
+export const clientsOf = ({ purpose, protocol }: DoorPort): string => purpose ?? `${protocol} clients`;
 
 /** The addresses of all open ports, by their scheme. */
 export const doorAddresses = (ports: readonly DoorPort[], nodeHost: string): Record<string, string> =>

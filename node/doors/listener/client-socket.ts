@@ -463,7 +463,7 @@ export class ClientSocket implements SocketHost {
     if (this.#idleLooks * usual < looksPerTimeout * milliseconds) return this.#watchSending();
     this.#host.log.warn(
       { remoteAddress: this.remoteAddress, milliseconds, bufferedBytes },
-      'client reads no data and is disconnected',
+      'disconnected a client that stopped reading data',
     );
     this.destroy();
   }
@@ -479,7 +479,7 @@ export class ClientSocket implements SocketHost {
     if (error?.code === 'login-refused')
       log.warn(refusedLogin(this.#connection.user, this.remoteAddress, error), 'login refused');
     else if (error !== null)
-      log.info({ remoteAddress: this.remoteAddress, code: error.code, error: error.message }, 'connection closes');
+      log.info({ remoteAddress: this.remoteAddress, code: error.code, error: error.message }, 'closing connection');
     switch (life) {
       case 'running':
         this.#cancelDeadline();
