@@ -121,7 +121,7 @@ test('stompit tells its program why it is refused', async () => {
   const error = await new Promise((resolve) =>
     stompit.connect({ host: 'localhost', port: ports[2]!, connectHeaders }, resolve),
   );
-  expect(error).toMatchObject({ message: expect.stringContaining('the login was refused') });
+  expect(error).toMatchObject({ message: expect.stringContaining('the login was rejected') });
 });
 
 describe('when the node of all clients is killed', () => {

@@ -244,7 +244,7 @@ test.skipIf(isAbsent)('a group changes its protocol member by member, and back',
     ] as const) {
       await group.during(async () => {
         await restart(order[0]!, to);
-        const warning = `"${name}","msg":"a consumer waits until all members with group.protocol=${from}`;
+        const warning = `"${name}","msg":"a consumer is waiting for all members with group.protocol=${from}`;
         await eventually(() => expect(harness().logs().includes(warning), warning).toBe(true));
         await expectShares(from, [0, 2]);
       });

@@ -76,7 +76,7 @@ describe('a consumer with a timeout of 800 ms', () => {
 
   const text =
     'PRECONDITION_FAILED - delivery acknowledgement on channel 1 timed out. Timeout value used: 800 ms. ' +
-    'The argument x-consumer-timeout of the consumer or its queue sets it, or the setting consumer.timeout.milliseconds';
+    'To change it, set the x-consumer-timeout argument on the consumer or queue, or the consumer.timeout.milliseconds setting';
   const close = { kind: 'channel.close', replyCode: 406, replyText: text, classId: 0, methodId: 0 };
 
   it('loses its channel if its client does not understand basic.cancel', async () => {

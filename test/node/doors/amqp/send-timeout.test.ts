@@ -46,7 +46,7 @@ describe('a socket that takes no bytes', () => {
     expect(client.socket.isClosed).toBe(true);
     const { bufferedBytes } = client.socket;
     const details = { remoteAddress: '127.0.0.1:50000', milliseconds: 8000, bufferedBytes };
-    expect(warnings).toEqual([{ details, message: 'client reads no data and is disconnected' }]);
+    expect(warnings).toEqual([{ details, message: 'disconnected a client that stopped reading data' }]);
     expect(broker.backend.calls.at(-1)).toBe('close');
     expect(broker.clock.timerCount).toBe(0);
   });
@@ -155,7 +155,7 @@ describe('a real socket', () => {
     const began = Date.now();
     await expect.poll(() => server.clients.size, { timeout: 10_000, interval: 20 }).toBe(0);
     expect(Date.now() - began).toBeGreaterThan(milliseconds / 2);
-    expect(warnings.map(({ message }) => message)).toEqual(['client reads no data and is disconnected']);
+    expect(warnings.map(({ message }) => message)).toEqual(['disconnected a client that stopped reading data']);
   });
 
   it('that is read slowly gets everything', async () => {

@@ -391,28 +391,28 @@ describe('a topic', () => {
     ]).finally(() => replication.mockRestore());
     expect(assigned!.topics[0]).toMatchObject({
       errorCode: ErrorCode.invalidReplicaAssignment,
-      errorMessage: expect.stringContaining('keeps 1 of every partition'),
+      errorMessage: expect.stringContaining('has a replication factor of 1'),
     });
     expect(answer!.topics[0]).toMatchObject({
       errorCode: ErrorCode.invalidReplicationFactor,
-      errorMessage: expect.stringContaining('keeps 1 of every partition'),
+      errorMessage: expect.stringContaining('has a replication factor of 1'),
     });
   });
 
   test.each([
-    [{}, ErrorCode.topicAlreadyExists, "topic 'known' exists"],
+    [{}, ErrorCode.topicAlreadyExists, "topic 'known' already exists"],
     [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is no topic's name"],
     [{ name: 'x', numPartitions: 0 }, ErrorCode.invalidPartitions, 'partitions must be from 1 to 1000'],
     [
       { name: 'x', replicationFactor: 9 },
       ErrorCode.invalidReplicationFactor,
-      '9 replicas need as many nodes; there are 3',
+      'replication factor 9 is invalid for a cluster size of 3',
     ],
     [{ name: 'x', assignments: [{ partitionIndex: 0, brokerIds: [1] }] }, ErrorCode.invalidRequest, 'must be -1'],
     ...[[], [1, 1], [9]].map((brokerIds): [object, ErrorCode, string] => [
       { name: 'x', numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds }] },
       ErrorCode.invalidReplicaAssignment,
-      'different nodes of the cluster',
+      'distinct cluster nodes',
     ]),
     [{ name: 'x', configs: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
     [{ name: 'x', configs: [{ name: 'retention.ms', value: 'y' }] }, ErrorCode.invalidConfig, 'must be a whole number'],
@@ -572,7 +572,7 @@ describe('bad input', () => {
     const client = world.connect();
     client.send(bytes);
     await client.ended;
-    expect(world.warnings.slice(before)).toContainEqual(expect.stringContaining('a client of Kafka is disconnected'));
+    expect(world.warnings.slice(before)).toContainEqual(expect.stringContaining('disconnected a Kafka client'));
   });
 
   test('a wrong password is refused with 58, and a right one is welcome in its virtual host', async () => {

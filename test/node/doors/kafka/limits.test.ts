@@ -77,7 +77,7 @@ test('the answer to Produce does not repeat a long name for each partition', asy
 test('tagged fields count as entries', () => {
   const reader = new MessageReader(Buffer.of(3, 0, 0, 1, 0, 2, 0), 0, 0, 2);
   reader.isFlexible = true;
-  expect(() => reader.tags()).toThrow('more than 2 entries');
+  expect(() => reader.tags()).toThrow('more than 2 array entries');
 });
 
 test('a client may send only a few requests before its login', async () => {
@@ -173,9 +173,9 @@ test('a change that names a topic or a setting twice is refused', async () => {
   const resources = [change('pair'), change('pair'), change('other', [setting, setting])];
   const changed = await client.ask(incrementalAlterConfigs, 0, { resources, validateOnly: false });
   expect(changed!.responses.map(({ errorMessage }) => errorMessage)).toEqual([
-    "topic 'pair' is named twice",
-    "topic 'pair' is named twice",
-    "setting 'segment.ms' is named twice",
+    "topic 'pair' appears more than once in the request",
+    "topic 'pair' appears more than once in the request",
+    "setting 'segment.ms' appears more than once in the request",
   ]);
   const larger = { name: 'pair', count: 3, assignments: null };
   const enlarged = await client.ask(createPartitions, 3, {

@@ -83,6 +83,6 @@ test('an idle client without a login stays as long as it needs none, and can sti
   expect(await guest.ask(metadata, 9, topics)).not.toBeNull();
   users.delete('guest');
   await Promise.all([idle.ended, world.connect().ended]);
-  expect(world.warnings.at(-1)).toContain('no login within kafka.handshake.milliseconds');
+  expect(world.warnings.at(-1)).toContain('did not log in within kafka.handshake.milliseconds');
   expect(await ann.ask(metadata, 9, topics)).not.toBeNull();
 });

@@ -108,7 +108,7 @@ test('a name that no answer could hold ends its connection', async () => {
   // Each of these bytes is no UTF-8, and would be told as three.
   client.send(request.fill(0xff, request.length - 20_000));
   await client.ended;
-  expect(world.warnings.at(-1)).toContain('a text has more than 32767 bytes');
+  expect(world.warnings.at(-1)).toContain('a string is longer than 32767 bytes');
 });
 
 test('a setting cannot grow beyond what an answer holds', async () => {

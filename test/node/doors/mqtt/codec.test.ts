@@ -220,5 +220,5 @@ describe('topics', () => {
 it('a packet with more than 10,000 filters is rejected', () => {
   const read = (count: number) => readFilters(10, Buffer.from(`0001${'000161'.repeat(count)}`, 'hex'), dialect(4));
   expect(read(10_000).filters).toHaveLength(10_000);
-  expect(() => read(10_001)).toThrow('send several packets');
+  expect(() => read(10_001)).toThrow('split them across several packets');
 });

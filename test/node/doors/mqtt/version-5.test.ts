@@ -299,9 +299,9 @@ it('bad input gets DISCONNECT with its reason', async () => {
   });
   const cases: [Buffer, number, string][] = [
     [hex('30 07 0001 74 03 23 0000'), 0x94, 'mqtt.aliases.max'],
-    [hex('30 06 0000 03 23 0001'), 0x82, 'has no topic yet'],
-    [hex('30 06 0001 74 02 0b 01'), 0x81, '0xb does not belong'],
-    [hex('30 08 0001 74 04 0101 0101'), 0x82, 'payload format comes twice'],
+    [hex('30 06 0000 03 23 0001'), 0x82, 'has not been mapped to a topic'],
+    [hex('30 06 0001 74 02 0b 01'), 0x81, '0xb is not allowed'],
+    [hex('30 08 0001 74 04 0101 0101'), 0x82, 'payload format appears more than once'],
     [hex('30 08 0001 74 04 08 0001 23'), 0x82, 'response topic'],
     [hex('30 07 0001 74 03 26 0005'), 0x81, 'user property'],
     [hex('30 04 0001 74 15'), 0x95, 'mqtt.properties.bytes.max'],

@@ -591,7 +591,7 @@ describe('rights', () => {
   it('of another user end the subscriptions, aloud', async () => {
     const { world } = await begin();
     const client = await subscriber(world, 1, 'HELLO 3', 'SUBSCRIBE secret', 'AUTH guest guest');
-    expect(await client.send('AUTH u u').take(3)).toEqual(['+OK', error('ERR the subscriptions have ended')]);
+    expect(await client.send('AUTH u u').take(3)).toEqual(['+OK', error('ERR the subscriptions were canceled')]);
   });
 });
 

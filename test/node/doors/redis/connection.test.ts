@@ -218,7 +218,7 @@ describe('bytes', () => {
 
   it.each([
     ['POST / HTTP/1.1\r\n', []],
-    ['HEAD / HTTP/1.1\r\nHost: a\r\n', [error("ERR unknown command 'HEAD': Warren keeps")]],
+    ['HEAD / HTTP/1.1\r\nHost: a\r\n', [error("ERR unknown command 'HEAD': Warren supports only")]],
     ['*3\r\n$5\r\nLPUSH\r\n$1\r\nk\r\n$1\r\nü\r\n', [error('ERR Protocol error')]],
     ['*2\r\n$99999999\r\n', [error('ERR .*redis.command.bytes.max')]],
   ])('%j end the connection, after the replies before them', async (text, replies) => {
@@ -377,7 +377,7 @@ it.each(['\n', 'a\rb'])('refuses the key %j, which no other protocol could name'
 });
 
 it('tells a client that asks for all commands which part of COMMAND it has', async () => {
-  expect(await (await RedisWorld.start({ nodes: 1 })).connect().ask('COMMAND')).toMatch('Of COMMAND Warren has DOCS');
+  expect(await (await RedisWorld.start({ nodes: 1 })).connect().ask('COMMAND')).toMatch('Supported COMMAND subcommands: DOCS');
 });
 
 it('keeps a rate limit for clients that connect for each push, and lets pops pass', async () => {

@@ -160,7 +160,7 @@ describe('entries', () => {
     client.readAgain();
     await world.until(() => client.isClosed);
     expect(client.replies).toEqual([]);
-    expect(world.warnings.join()).toContain('removed before their reply');
+    expect(world.warnings.join()).toContain('deleted before the reply');
   });
 
   it.each([take('g', 'c', 'NOACK '), 'XREVRANGE s + -'])(
@@ -242,7 +242,7 @@ describe('entries', () => {
       ['XADD', 's', '*', 'a', Buffer.concat([large, large.subarray(-1)])],
       'XLEN s',
     );
-    expect(replies).toEqual([expect.stringMatching(/^\d+-0$/), expect.stringMatching(/^-ERR an entry has/), 1]);
+    expect(replies).toEqual([expect.stringMatching(/^\d+-0$/), expect.stringMatching(/^-ERR an entry cannot be larger than/), 1]);
   });
 });
 
@@ -359,7 +359,7 @@ describe('a consumer group', () => {
     expect(firstOf(await world.connect().ask(take('small', 'c', 'COUNT 1 ')))).toHaveLength(1);
     expect(Math.max(...busy.map(({ replies }) => replies.length))).toBeLessThan(10);
     expect(await client.ask(`XREADGROUP GROUP g c STREAMS ${'s '.repeat(10)}${'0 '.repeat(10).trim()}`)).toMatch(
-      /^-ERR .*too often/,
+      /^-ERR .*too many duplicate stream keys/,
     );
   });
 
@@ -505,10 +505,10 @@ describe('a transaction with streams', () => {
   });
 
   it.each([
-    [['MULTI', 'XADD s * a 1', 'LPUSH k x'], 'streams and on lists'],
+    [['MULTI', 'XADD s * a 1', 'LPUSH k x'], 'stream commands and list commands'],
     [['WATCH k', 'MULTI', 'XADD s * a 1'], 'WATCH'],
-    [['MULTI', 'XADD s * a 1', 'XRANGE s - +', 'DEL s'], 'unread'],
-    [['MULTI', 'XADD s * a 1', 'XREAD STREAMS s 0', 'XTRIM s MAXLEN 0'], 'unread'],
+    [['MULTI', 'XADD s * a 1', 'XRANGE s - +', 'DEL s'], 'before they are read'],
+    [['MULTI', 'XADD s * a 1', 'XREAD STREAMS s 0', 'XTRIM s MAXLEN 0'], 'before they are read'],
   ])('is refused as a whole: %j', async (commands, text) => {
     const { client } = await begin();
     expect(await client.ask(...commands, 'EXEC')).toMatch(new RegExp(`^-EXECABORT .*${text}`));

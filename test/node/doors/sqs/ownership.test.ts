@@ -59,7 +59,7 @@ it("does not reach the broker's internal queues", async () => {
   expect(metadata().queue('/', queue.name)).toBeDefined();
   const Endpoint = queueArn(queue.name);
   const subscribed = await world.sns('Subscribe', { TopicArn: await topic('hidden'), Protocol: 'sqs', Endpoint });
-  expect(subscribed.one('Message')).toContain("there is no queue 'amq.retained'");
+  expect(subscribed.one('Message')).toContain("queue 'amq.retained' does not exist");
   for (const operation of ['ReceiveMessage', 'PurgeQueue', 'DeleteQueue'])
     expect(await errorOf(operation, { QueueUrl: queue.name })).toBe('QueueDoesNotExist');
   const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: Endpoint, maxReceiveCount: 1 });

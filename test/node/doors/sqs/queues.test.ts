@@ -50,9 +50,9 @@ it('a receive with the attempt id of an earlier one gets the same messages, from
   expect(again).toEqual(first);
   expect(again.Messages[0].Attributes.ApproximateReceiveCount).toBe('1');
   expect(bodies(await receive('two', 2))).toEqual(['b1']);
-  expect((await receive('one', 3, { VisibilityTimeout: 50 })).Message).toContain('other parameters');
+  expect((await receive('one', 3, { VisibilityTimeout: 50 })).Message).toContain('different parameters');
   await world.sqs('DeleteMessage', { QueueUrl, ReceiptHandle: again.Messages[0].ReceiptHandle });
-  expect((await receive('one', 3)).Message).toContain('was deleted');
+  expect((await receive('one', 3)).Message).toContain('has been deleted');
 });
 
 it('an attempt id whose messages are visible again counts as a new one', async () => {

@@ -215,7 +215,7 @@ describe('queue attributes', () => {
       ContentBasedDeduplication: 'false',
     });
     const limit = { FifoThroughputLimit: 'perMessageGroupId' };
-    expect(() => readAttributes(limit, true)).toThrow('needs DeduplicationScope');
+    expect(() => readAttributes(limit, true)).toThrow('requires DeduplicationScope');
     expect(readAttributes(limit, true, { DeduplicationScope: 'messageGroup' })).toEqual(limit);
     const all = wantedAttributes(['All']);
     expect(describeAttributes({ DelaySeconds: '9' }, false, all)).toMatchObject({

@@ -38,7 +38,7 @@ describe('an address', () => {
       ['/topic/ActiveMQ.Advisory.Queue', 'advisories'],
       ['/queue/ActiveMQ.Statistics.Broker', 'management messages'],
       ['jms.topic.a', 'write /topic/NAME'],
-      ['/queue/a', 'change one of the two', { ...multicast, 'destination-type': 'MULTICAST' }],
+      ['/queue/a', 'change the destination or the routing type', { ...multicast, 'destination-type': 'MULTICAST' }],
       ['a', 'must be ANYCAST or MULTICAST', { 'subscription-type': 'topic', 'destination-type': 'topic' }],
     ] as const)
       for (const command of ['SEND', 'SUBSCRIBE'])
@@ -63,8 +63,8 @@ describe('an address', () => {
     for (const error of [await ask('SEND', { destination: 't' }), (await jms.sender('t')).error])
       expect(error).toContain('is the name of a topic that has subscribers');
     await stomp.do('SEND', { destination: 'q' });
-    expect(await ask('SUBSCRIBE', { destination: 'q', ...multicast })).toContain('a queue has that name');
-    expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain('a queue has that name');
+    expect(await ask('SUBSCRIBE', { destination: 'q', ...multicast })).toContain('a queue with that name exists');
+    expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain('a queue with that name exists');
   });
 
   it('without a prefix can have a wildcard if it is MULTICAST', async () => {

@@ -31,9 +31,9 @@ describe('CONNECT', () => {
     scripts.push(world.socket().send('SEND', { destination }));
     await world.run();
     expect(scripts.map(({ error, isClosed }) => [error?.headers.message, isClosed])).toEqual([
-      ["the login was refused: check the headers login and passcode, or the node's log", true],
-      ["the login was refused: check the headers login and passcode, or the node's log", true],
-      ['the client began with SEND instead of CONNECT', true],
+      ["the login was rejected: check the login and passcode headers, or see the node's log", true],
+      ["the login was rejected: check the login and passcode headers, or see the node's log", true],
+      ['the first frame must be CONNECT, not SEND', true],
     ]);
     expect(world.queues).toEqual([]);
   });
@@ -181,7 +181,7 @@ describe('a client that does not wait', () => {
     for (const body of numbers(100)) script.send('SEND', { destination }, body);
     script.close();
     await world.run(3_000);
-    expect(world.warnings).toEqual([expect.stringContaining('they have waited too long')]);
+    expect(world.warnings).toEqual([expect.stringContaining('they were not processed in time')]);
     expect(await world.ready('q')).toBeLessThan(30);
   });
 });

@@ -65,19 +65,19 @@ describe('a frame', () => {
   });
 
   it.each([
-    ['SEND\na:\\t\n\n\0', "the header 'a' has the unknown escape \\t"],
-    ['SEND\na:\\\n\n\0', "the header 'a' has the unknown escape"],
-    ['SEND\nalone\n\n\0', "the header 'alone' must be NAME:VALUE"],
-    ['SEND\n:x\n\n\0', "the header ':x' must be NAME:VALUE"],
+    ['SEND\na:\\t\n\n\0', "the header 'a' contains the unknown escape sequence \\t"],
+    ['SEND\na:\\\n\n\0', "the header 'a' contains the unknown escape sequence"],
+    ['SEND\nalone\n\n\0', "the header 'alone' must have the form NAME:VALUE"],
+    ['SEND\n:x\n\n\0', "the header ':x' must have the form NAME:VALUE"],
     ['SEND\ncontent-length:-1\n\n\0', "the header 'content-length' is '-1'"],
-    ['SEND\ncontent-length:1\n\nü\0', 'that counts bytes, not characters'],
-    ['SEND\ncontent-length:51\n\n', 'over 50 bytes (stomp.body.bytes.max)'],
-    [`SEND\n\n${'x'.repeat(51)}`, 'over 50 bytes (stomp.body.bytes.max)'],
-    [`SEND\na:${'x'.repeat(100)}`, 'over 100 bytes (stomp.headers.bytes.max)'],
-    [`SEND\n${'a:\n'.repeat(5)}\n`, 'over 4 headers (stomp.headers.max)'],
+    ['SEND\ncontent-length:1\n\nü\0', 'the header counts bytes, not characters'],
+    ['SEND\ncontent-length:51\n\n', 'larger than 50 bytes (stomp.body.bytes.max)'],
+    [`SEND\n\n${'x'.repeat(51)}`, 'larger than 50 bytes (stomp.body.bytes.max)'],
+    [`SEND\na:${'x'.repeat(100)}`, 'larger than 100 bytes (stomp.headers.bytes.max)'],
+    [`SEND\n${'a:\n'.repeat(5)}\n`, 'more than 4 headers (stomp.headers.max)'],
     ['SEND\na:1\n\0', 'SEND has no empty line after its headers'],
-    ['POST / HTTP/1.1\r\nHost: x\r\n\r\n', "'POST / HTTP/1.1' is no command"],
-    [Buffer.from('SEND\na:\xfc\n\n\0', 'latin1'), "the header 'a' is not in UTF-8"],
+    ['POST / HTTP/1.1\r\nHost: x\r\n\r\n', "'POST / HTTP/1.1' is not a STOMP client command"],
+    [Buffer.from('SEND\na:\xfc\n\n\0', 'latin1'), "the header 'a' is not valid UTF-8"],
   ])('is the last one if it is %j', (text, problem) => {
     const bytes = Buffer.concat([Buffer.from(text), Buffer.from('ACK\n\n\0')]);
     expect(read(bytes)).toEqual([expect.stringContaining(problem)]);

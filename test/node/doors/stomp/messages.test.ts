@@ -198,16 +198,16 @@ it.each([
     { destination, 'x-message-ttl': 'long' },
     "the header 'x-message-ttl' is 'long', but must be a whole number",
   ],
-  ['SEND', { destination, ['n'.repeat(256)]: '' }, 'has over 255 bytes'],
-  ['SEND', { destination, AMQ_SCHEDULED_CRON: '* * * * *' }, "'AMQ_SCHEDULED_CRON' is not available"],
+  ['SEND', { destination, ['n'.repeat(256)]: '' }, 'is longer than 255 bytes'],
+  ['SEND', { destination, AMQ_SCHEDULED_CRON: '* * * * *' }, "'AMQ_SCHEDULED_CRON' is not supported"],
   ['SEND', { destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
   ['SUBSCRIBE', { id: 1, destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
   ['SEND', { destination, transaction: 't' }, 'send BEGIN first'],
-  ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1', browser: true }, "'selector' is not available for a browser"],
+  ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1', browser: true }, "'selector' is not supported for a browser"],
   [
     'SUBSCRIBE',
     { id: 1, destination: '/exchange/amq.direct/k', selector: 'a = 1' },
-    "'selector' is not available here",
+    "'selector' is not supported for this destination",
   ],
   ['SUBSCRIBE', { id: 1, destination: '/topic/t', selector: 'a = ' }, 'invalid selector at character'],
   ['SUBSCRIBE', { id: 1, destination: '/topic/t', selector: 'a = 1', 'x-queue-name': 'q' }, 'share that queue'],
@@ -219,9 +219,9 @@ it.each([
   ['SUBSCRIBE', { destination: '/topic/t', durable: true }, "needs the header 'id'"],
   ['UNSUBSCRIBE', {}, "UNSUBSCRIBE needs the header 'id'"],
   ['UNSUBSCRIBE', { id: 1, durable: true }, 'no such subscription'],
-  ['ACK', { id: 'session-other.1.1' }, 'this connection has sent no such message'],
+  ['ACK', { id: 'session-other.1.1' }, 'no such message was delivered on this connection'],
   ['COMMIT', { transaction: 't' }, 'send BEGIN first'],
-  ['CONNECT', {}, 'comes a second time'],
+  ['CONNECT', {}, 'sent CONNECT a second time'],
 ])('%s with %j gets an ERROR with its receipt, and leaves no queue', async (command, headers, text) => {
   const world = await StompWorld.start({ nodes: 1 });
   const script = await world.connect();

@@ -57,7 +57,7 @@ describe('ACK', () => {
     const { world, script, got } = await holding('client-individual');
     await script.do('UNSUBSCRIBE', { id: 1 });
     await script.do('ACK', idOf(got[0]));
-    expect(await script.ask('ACK', idOf(got[0]))).toContain('acknowledged before');
+    expect(await script.ask('ACK', idOf(got[0]))).toContain('already acknowledged');
     expect(await world.ready('q')).toBe(2);
   });
 
@@ -501,7 +501,7 @@ describe('a subscription to a queue', () => {
     const other = world.other();
     await other.ask((reply) => other.channel.deleteQueue('q', false, false, reply));
     await world.until(() => script.isClosed);
-    expect(script.error!.body).toBe("the subscription '1' has ended: its queue was deleted\n");
+    expect(script.error!.body).toBe("the subscription '1' was canceled: its queue was deleted\n");
   });
 
   it('with browser:true shows the messages, and leaves them', async () => {

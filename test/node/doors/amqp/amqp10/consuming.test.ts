@@ -273,7 +273,7 @@ describe('a receiver', () => {
     const { world, client } = await scene([]);
     await client.manage('PUT /queues/passing', { auto_delete: true });
     await (await client.sender('passing')).publish('a');
-    expect((await client.receiver(source('passing', fields))).error).toMatch(/is no stream/);
+    expect((await client.receiver(source('passing', fields))).error).toMatch(/is not a stream/);
     expect((await client.receiver(source('missing', fields))).error).toMatch(/^amqp:not-found/);
     expect([await world.ready('passing'), await world.ready('missing')]).toEqual([1, null]);
   });
@@ -284,7 +284,7 @@ describe('a receiver', () => {
     const link = await client.receiver(source('/exchange/x/k', { 7: symbolMap({ from: offset('first') }) }));
     await client.world.run(1000);
     expect([link.error, (await client.sender('/exchanges/x')).error]).toEqual([
-      expect.stringMatching(/is no stream/),
+      expect.stringMatching(/is not a stream/),
       undefined,
     ]);
   });
@@ -298,7 +298,7 @@ describe('a receiver', () => {
     client.send('attach', 'late', uint(0), true, ubyte(1), null, source(null, replies)).send('end');
     await world.run(1000);
     const names = [...world.cluster.node(1).cluster.metadata.queues()].map(({ name }) => name);
-    expect([refused.error, names]).toEqual([expect.stringContaining('is no stream'), ['q']]);
+    expect([refused.error, names]).toEqual([expect.stringContaining('is not a stream'), ['q']]);
   });
 
   it('takes an empty filter value for none', async () => {
@@ -323,7 +323,7 @@ describe('a receiver', () => {
       ['/queues/%zz', /^amqp:invalid-field: the address '\/queues\/%zz'/],
       ['/exchanges/amq.topic/a', /must be \/queues\/QUEUE/],
       [composite('source'), /^amqp:invalid-field/],
-      [filtered(0x120, 'a = 1'), /only streams have the filter amqp:sql-filter/],
+      [filtered(0x120, 'a = 1'), /only streams support the filter amqp:sql-filter/],
       [filtered(0x120, 'a = '), /^amqp:invalid-field: amqp:sql-filter/],
       [filtered(0x468c_0000_0004, 'a = '), /^amqp:invalid-field: apache.org:selector-filter:string/],
     ] as const) {

@@ -93,7 +93,7 @@ describe('a sender', () => {
     const other = await client.fill('other');
     world.kill(2);
     world.kill(3);
-    expect(await other.publish('c')).toMatch(/^amqp:internal-error: a queue has no majority/);
+    expect(await other.publish('c')).toMatch(/^amqp:internal-error: either a queue has no quorum/);
   });
 
   it('may mix the frames of two links, end with an empty one, and abort', async () => {

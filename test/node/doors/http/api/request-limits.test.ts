@@ -95,7 +95,7 @@ it.each([
   ['many values', { TagKeys: Array(10_000).fill('a') }, 'sqs.request.values.max'],
   ['deep values', { a: JSON.parse(nested(101)) }, 'http.body.depth.max'],
   ['a long parameter', { QueueUrl: `${'/'.repeat(2000)}a` }, 'http.value.bytes.max'],
-  ['a deep policy', { Attributes: { Policy: `{"a":${nested(40)}}` } }, 'nested deeper than 32'],
+  ['a deep policy', { Attributes: { Policy: `{"a":${nested(40)}}` } }, 'nested more than 32 levels deep'],
 ])('SQS refuses a request with %s', async (_, input, reason) => {
   expect(JSON.stringify(await world.sqs('SetQueueAttributes', { QueueUrl: 'orders', ...input }))).toContain(reason);
 });

@@ -280,13 +280,13 @@ test('bad heartbeats get an error that names the way out, and change nothing', a
   const long = [1, 2, 3].map((number) => `${number}`.repeat(30_000));
   for (const [terms, errorCode, text] of [
     [{ groupId: '' }, 42, 'group.id'],
-    [{ memberId: '' }, 42, "member's id"],
+    [{ memberId: '' }, 42, 'member id'],
     [{ memberId: 'a', instanceId: 'i' }, 42, 'cannot change'],
     [{ memberEpoch: -3 }, 42, 'epoch -3'],
     [{ memberEpoch: -2 }, 42, 'group.instance.id'],
-    [{ memberEpoch: 2 }, 25, 'join again'],
+    [{ memberEpoch: 2 }, 25, 'rejoin the group'],
     [{ rebalanceTimeoutMs: -1 }, 42, 'timeout'],
-    [{ topicPartitions: null }, 42, 'empty list'],
+    [{ topicPartitions: null }, 42, 'empty partition list'],
     [{ subscribedTopicNames: null }, 42, 'topics or a pattern'],
     [{ serverAssignor: 'sticky' }, 112, 'uniform or range'],
     [{ subscribedTopicRegex: '(?!a)' }, 128, 'RE2'],

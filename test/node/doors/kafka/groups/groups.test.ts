@@ -297,7 +297,7 @@ describe('groups on three nodes', () => {
     await limit(0);
     expect(await coordinatorOf(client, 'g')).toMatchObject({
       errorCode: ErrorCode.policyViolation,
-      errorMessage: expect.stringContaining('raise its limit max-queues'),
+      errorMessage: expect.stringContaining("raise the virtual host's max-queues limit"),
     });
     await limit(null);
     expect(await coordinatorOf(client, 'g')).toMatchObject({ errorCode: 0 });

@@ -147,7 +147,7 @@ it('shares the empty key with other protocols', async () => {
 it('refuses a subscription without a queue', async () => {
   const TopicArn = await topic('ending');
   const refused = await world.sns('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint: queueArn('deleted') });
-  expect(refused.one('Message')).toContain("there is no queue 'deleted'");
+  expect(refused.one('Message')).toContain("queue 'deleted' does not exist");
 });
 
 it('passes on the trace, has the fields of a signature, and leaves out settings for SMS', async () => {

@@ -23,7 +23,7 @@ it("a topic's MaximumMessageSize decides which messages are too long", async () 
   expect(statuses).toEqual([200, 400, 200, 400, 400]);
   expect(JSON.parse((await bodies('large'))[0]!).Message).toHaveLength(1_000_000);
   const address = await world.sns('Subscribe', { TopicArn: large, Protocol: 'http', Endpoint: 'http://127.0.0.1:1/' });
-  expect(address.one('Message')).toContain('only queues');
+  expect(address.one('Message')).toContain('must be queues');
 });
 
 it('invalid attributes and actions get status 400', async () => {
