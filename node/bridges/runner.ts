@@ -128,8 +128,8 @@ export class Runner {
     if (plan === 'unreadable')
       return this.#report(
         blocked(
-          'its definition is sealed with another cluster secret',
-          'name that secret with cluster.secret.previous, or define it again',
+          'the definition was encrypted with a different cluster secret',
+          'set cluster.secret.previous to that secret, or submit the definition again',
         ),
       );
     if (this.#mayRest(plan)) return this.#enter('paused');
@@ -137,13 +137,13 @@ export class Runner {
     const { metadata } = this.#node.cluster;
     const user = metadata.access.user(plan.user);
     if (user?.uid !== plan.userUid)
-      return this.#report(blocked(`its user '${plan.user}' was deleted`, 'define it again, with a user that exists'));
+      return this.#report(blocked(`user '${plan.user}' was deleted`, 'submit the definition again with an existing user'));
     const principal = { user: user.name, uid: user.uid, tags: user.tags, ownQueue: plan.ownQueue };
     const lack = plan.lack(metadata, principal);
     if (lack !== null) return this.#report(blocked(lack.reason, lack.hint));
     const queue = metadata.queue(plan.vhost, plan.queue);
     if (queue === undefined && plan.withoutQueue === undefined)
-      return this.#report(blocked(`there is no queue or stream '${plan.queue}'`, 'declare it'));
+      return this.#report(blocked(`queue or stream '${plan.queue}' does not exist`, 'declare the queue or stream'));
     if (isAlone || plan.mayOverlap || queue === undefined || !isStream(metadata, queue.shard))
       return this.#open(plan, queue, principal);
     this.#rest = this.#shared.handOvers.wait(this.id, () => {
@@ -169,7 +169,7 @@ export class Runner {
       this.#stop(running);
     };
     const report = (obstacle: Obstacle | null) => running.isStopping || this.#report(obstacle);
-    const held = (alarm: string) => report(blocked(`it may not publish: ${alarm}`, 'see the findings about disks'));
+    const held = (alarm: string) => report(blocked(`publishing is blocked: ${alarm}`, 'check the findings for disk problems'));
     const broker = new GuardedBroker(node.broker, compartment);
     const info = { principal, protocol: component, remoteAddress: `${component} ${name}`, clientProperties: {} };
     const events = { pause: nothing, resume: nothing, blocked: held, unblocked: nothing, shutdown: fail };
@@ -248,8 +248,8 @@ export class Runner {
     if (hasObstacle === this.#logged.hasObstacle || (hasObstacle && isRecent)) return;
     this.#logged = { hasObstacle, at: clock.now() };
     const { vhost, component, name } = this.#name;
-    if (obstacle === null) log.info({ vhost, [component]: name }, `a ${component} runs again`);
-    else log.warn({ vhost, [component]: name, reason: obstacle.reason }, `a ${component} moves no messages`);
+    if (obstacle === null) log.info({ vhost, [component]: name }, `a ${component} is running again`);
+    else log.warn({ vhost, [component]: name, reason: obstacle.reason }, `a ${component} is not delivering messages`);
   }
 
   #enter(state: BridgeStatus['state'], obstacle: Obstacle | null = null): void {
@@ -259,7 +259,7 @@ export class Runner {
 }
 
 function hintOf(error: BrokerError): string {
-  if (error instanceof ConnectionLimitError) return 'it counts as a connection: raise that limit';
-  if (error.code === 'records-lost') return 'move its reader beyond them';
-  return 'it goes on by itself once that has changed';
+  if (error instanceof ConnectionLimitError) return 'pushes, shovels and federation links count as connections: raise the connection limit';
+  if (error.code === 'records-lost') return 'move the stream reader past the lost records';
+  return 'delivery resumes automatically once the cause is resolved';
 }

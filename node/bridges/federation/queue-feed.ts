@@ -22,8 +22,8 @@ const [exchangeHeader, keyHeader] = ['x-original-exchange', 'x-original-routing-
 const lookMillisecondsMin = 2;
 const onlySelecting: Obstacle = {
   state: 'blocked',
-  reason: 'all consumers of its queue have a selector, and a link cannot select',
-  hint: 'connect them to the upstream, or move its messages with a shovel',
+  reason: 'all consumers of the federated queue use selectors, which federation links do not support',
+  hint: 'connect the consumers directly to the upstream, or move the messages with a shovel',
 };
 
 export class QueueFeed implements Feed {

@@ -95,7 +95,7 @@ export class BlockFiles implements BlockStore {
   #serve<Result>(owner: object, work: (files: File[]) => Promise<Result>, done: (result: Result | null) => void): void {
     const row = this.#rows.get(owner)!;
     const failed = ({ message }: Error) => {
-      if (!row.hasWarned) this.#log.warn({ reason: message }, 'messages from another broker cannot wait on the disk');
+      if (!row.hasWarned) this.#log.warn({ reason: message }, 'cannot buffer messages from a remote broker on disk');
       row.hasWarned = true;
       return null;
     };
@@ -111,7 +111,7 @@ export class BlockFiles implements BlockStore {
     const own = files.reduce((sum, { blocks }) => sum + blocks.length, 0);
     const hasRoom = () => own < ownFactor * (this.#blocksMax - this.#used);
     if (isDue || own === 0 || !hasRoom()) await this.#measure();
-    if (!hasRoom()) throw new Error('their room is used up: free the disk, or raise bridges.spool.bytes.max');
+    if (!hasRoom()) throw new Error('the disk buffer is full: free some disk space, or raise bridges.spool.bytes.max');
     if (
       files.length === 0 ||
       files.at(-1)!.blocks.length >= Math.min(fileSize.blocksMax, fileSize.share * this.#blocksMax)

@@ -94,14 +94,14 @@ function inOrderOfAttempts(addresses: readonly string[]): string[] {
 function connectReason(codes: readonly string[], place: string): string {
   if (codes.includes('ECONNREFUSED')) return `connection refused by ${place}`;
   if (codes.includes('ETIMEDOUT')) return `the connection to ${place} timed out`;
-  return codes[0]!.endsWith('UNREACH') ? `no route to ${place}` : `no connection to ${place} (${codes[0]})`;
+  return codes[0]!.endsWith('UNREACH') ? `no route to ${place}` : `cannot connect to ${place} (${codes[0]})`;
 }
 
 function tlsReason(code: string, place: string): string {
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `the certificate of ${place} is for another name`;
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return `the certificate of ${place} does not match the host name`;
   if (code === 'CERT_HAS_EXPIRED') return `the certificate of ${place} has expired`;
   if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code))
-    return `the certificate of ${place} is from an unknown authority (bridges.ca.file adds one)`;
+    return `the certificate of ${place} was issued by an unknown certificate authority (add the authority to bridges.ca.file)`;
   if (/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/.test(code)) return `${place} does not speak TLS`;
   return `the TLS handshake with ${place} failed (${code})`;
 }

@@ -43,7 +43,7 @@ export function openOwnWire(
     resume: () => toService.pause(false),
     close() {
       closeSocket();
-      toBridge.end(() => events.closed('this cluster has closed the connection', false));
+      toBridge.end(() => events.closed('this cluster closed the connection', false));
     },
     onData() {},
     onDrain() {},

@@ -90,7 +90,7 @@ class Call implements Dispatcher.DispatchHandler {
       this.#status = status;
       this.#headers = firstValues(headers);
     } else if (++this.#interimAnswers > interimAnswersMax)
-      this.#fail(`${this.#place} sent more than ${interimAnswersMax} interim answers`);
+      this.#fail(`${this.#place} sent more than ${interimAnswersMax} interim (1xx) responses`);
   }
 
   onResponseData(_: unknown, chunk: Buffer): void {
@@ -115,10 +115,10 @@ class Call implements Dispatcher.DispatchHandler {
     if (this.#dialing === null && (!this.#isSent || mayHaveCrossed)) return void this.#dial();
     const place = this.#place;
     if (code.startsWith('ERR_SSL_')) this.#fail(`TLS with ${place} failed (${code})`);
-    else if (isSilent) this.#fail(`${place} closed the connection without an answer`);
+    else if (isSilent) this.#fail(`${place} closed the connection without a response`);
     else if (code === 'UND_ERR_HEADERS_OVERFLOW')
-      this.#fail(`the answer of ${place} has more than ${headerBytesMax} bytes of headers`);
-    else this.#fail(`the answer of ${place} is incomplete, or is not HTTP/1.1`);
+      this.#fail(`the response from ${place} has more than ${headerBytesMax} bytes of headers`);
+    else this.#fail(`the response from ${place} is incomplete or is not HTTP/1.1`);
   }
 
   get #place(): string {
@@ -142,9 +142,9 @@ class Call implements Dispatcher.DispatchHandler {
       if (this.#isOver) socket.destroy();
       else this.#send(connections.adopt(url.origin, socket));
     } catch (error) {
-      if (this.#isSent) this.#fail(`${this.#place} closed the connection without an answer`);
+      if (this.#isSent) this.#fail(`${this.#place} closed the connection without a response`);
       else if (error instanceof DialFailure) this.#end({ kind: error.kind, reason: error.message });
-      else this.#fail(`no connection to ${this.#place} (${codeOf(error)})`);
+      else this.#fail(`cannot connect to ${this.#place} (${codeOf(error)})`);
     }
   }
 
@@ -156,7 +156,7 @@ class Call implements Dispatcher.DispatchHandler {
     // The parser skips empty lines and the extensions of chunks without a bound.
     connection.onBytes = () => {
       if (this.#bytesRead - connection.socket.readableLength > framingFactor * answerBytesMax + headerBytesMax)
-        this.#fail(`the answer of ${this.#place} is longer than bridges.answer.bytes.max`);
+        this.#fail(`the response from ${this.#place} is larger than bridges.answer.bytes.max`);
     };
     const headers = ['via', via, 'user-agent', userAgent];
     for (const name in given) headers.push(name, given[name]!);
@@ -168,7 +168,7 @@ class Call implements Dispatcher.DispatchHandler {
     const { answerBytesMax } = this.#outbound;
     if (this.#bodyBytes > this.#body.length) {
       if (this.#bodyBytes > answerBytesMax / longAnswersMax && this.#memory.bytes >= longAnswersMax * answerBytesMax)
-        return this.#fail(`no memory for the answer of ${this.#place}: too many long answers are incomplete`);
+        return this.#fail(`not enough memory for the response from ${this.#place}: too many large responses are being received`);
       const bytes = Math.min(answerBytesMax, Math.max(this.#bodyBytes, 2 * this.#body.length));
       this.#memory.bytes += bytes - this.#body.length;
       this.#body = Buffer.concat([this.#body], bytes);
@@ -178,9 +178,9 @@ class Call implements Dispatcher.DispatchHandler {
 
   #timeOut(): void {
     const within = `within ${this.#post.timeoutMilliseconds / 1000} s`;
-    if (this.#isSent) this.#fail(`no ${this.#status === 0 ? '' : 'complete '}answer from ${this.#place} ${within}`);
-    else if (this.#isAdmitted || this.#dialing === null) this.#fail(`no connection to ${this.#place} ${within}`);
-    else this.#fail(`the lookup for ${this.#place} did not end ${within}`);
+    if (this.#isSent) this.#fail(`no ${this.#status === 0 ? '' : 'complete '}response from ${this.#place} ${within}`);
+    else if (this.#isAdmitted || this.#dialing === null) this.#fail(`could not connect to ${this.#place} ${within}`);
+    else this.#fail(`the DNS lookup for ${this.#place} did not finish ${within}`);
   }
 
   #answer(body: Buffer | null): Answer {

@@ -18,11 +18,11 @@ const barred = Object.entries({
   'a link-local address': among('169.254.0.0/16 fe80::/10'),
   'a multicast or broadcast address': among('224.0.0.0/4 255.255.255.255 ff00::/8'),
   // Most clouds have a link-local one.
-  "a cloud's metadata address": among(
+  'a cloud metadata address': among(
     '100.100.100.200 168.63.129.16 192.0.0.192 fd00:ec2::/64 fd20:ce::254 fd00:c1::a9fe:a9fe fd00:a9fe:a9fe::1 fd00:42::42',
   ),
   // IPv4-compatible, IPv4-translated, local NAT64, Teredo and 6to4.
-  'an IPv6 address that hides an IPv4 address': among('::/96 ::ffff:0:0:0/96 64:ff9b:1::/48 2001::/32 2002::/16'),
+  'an IPv6 address that embeds an IPv4 address': among('::/96 ::ffff:0:0:0/96 64:ff9b:1::/48 2001::/32 2002::/16'),
 });
 
 /** Returns one spelling for each address. The IPv4-mapped and NAT64 forms become the IPv4 address that they reach. */

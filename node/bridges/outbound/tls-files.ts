@@ -32,9 +32,9 @@ export class TlsFiles {
       const path = relative(this.#folder, resolve(this.#folder, file));
       const [first, second] = path.split(sep);
       if (this.#folder === '' || first === '..' || isAbsolute(path))
-        return `its ${name} must lie below the folder that bridges.tls.folder names`;
+        return `the ${name} in the URI must be inside the directory set by bridges.tls.folder`;
       if (first!.toLowerCase() === 'vhosts' && second !== encodeURIComponent(vhost))
-        return `its ${name} belongs to another vhost`;
+        return `the ${name} in the URI belongs to another vhost`;
     }
     return null;
   }
@@ -57,7 +57,7 @@ export class TlsFiles {
     try {
       return this.#contexts.get(JSON.stringify([texts, key?.includes('ENCRYPTED') && passphrase]), create);
     } catch (error) {
-      throw new DialFailure('forbidden', `its certfile, keyfile and password do not fit together (${codeOf(error)})`);
+      throw new DialFailure('forbidden', `the certfile, keyfile and password in the URI do not match (${codeOf(error)})`);
     }
   }
 
@@ -65,7 +65,7 @@ export class TlsFiles {
     try {
       return await readFile(resolve(this.#folder, file), 'utf8');
     } catch (error) {
-      throw new DialFailure('forbidden', `its ${name} cannot be read (${codeOf(error)})`);
+      throw new DialFailure('forbidden', `the ${name} in the URI cannot be read (${codeOf(error)})`);
     }
   }
 }

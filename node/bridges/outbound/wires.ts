@@ -46,7 +46,7 @@ class DialedWire implements Wire {
       (error) =>
         error instanceof DialFailure
           ? this.#end(error.message, error.kind === 'forbidden')
-          : this.#end(`no connection to ${placeText(place)} (${codeOf(error)})`),
+          : this.#end(`cannot connect to ${placeText(place)} (${codeOf(error)})`),
     );
   }
 
@@ -91,8 +91,8 @@ class DialedWire implements Wire {
     this.#socket = socket;
     if (signal.aborted) return this.close();
     socket.on('data', (chunk: Buffer) => signal.aborted || this.#events.data(chunk));
-    socket.on('error', (error) => this.#end(`the connection to ${place} has failed (${codeOf(error)})`));
-    socket.on('close', () => this.#end(`${place} has closed the connection`));
+    socket.on('error', (error) => this.#end(`the connection to ${place} failed (${codeOf(error)})`));
+    socket.on('close', () => this.#end(`${place} closed the connection`));
     this.#flush();
   }
 

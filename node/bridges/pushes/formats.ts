@@ -56,7 +56,7 @@ export class Formats {
     const id = this.#idOf(leased);
     const raw = propertiesBytesOf(leased) > 2 * options.propertiesBytesMax ? null : dialects.rawHeaders(leased);
     if (raw === null || Object.values(raw).some(({ length }) => length > options.propertiesBytesMax))
-      return `the properties of a message take more than ${options.propertiesBytesMax} bytes as a header (http.raw.properties.bytes.max)`;
+      return `the properties of a message exceed ${options.propertiesBytesMax} bytes when encoded as a header (http.raw.properties.bytes.max)`;
     const headers: Record<string, string> = {
       'ce-specversion': '1.0',
       'ce-id': id,
@@ -72,7 +72,7 @@ export class Formats {
   #notification(leased: LeasedMessage): Composed | Unsendable {
     const { message } = leased;
     // The default exchange reaches every queue, and takes no permission on the topic.
-    if (readKey(message).exchange !== this.#terms.topic) return 'a message has not come from the topic';
+    if (readKey(message).exchange !== this.#terms.topic) return 'a message in the queue was not published through the topic';
     const id = this.#idOf(leased);
     const headers = Object.entries(attributesIn(parseJson(propertiesOf(message).headers?.[requestHeader]))).filter(
       ([name, text]) => /^(content-type|x-amz-sns-[a-z-]+)$/.test(name) && /^[ -~]*$/.test(text),
@@ -98,7 +98,7 @@ export class Formats {
       records.push(text);
     }
     if (ids.length === 0)
-      return `a message does not fit into an event of ${eventBytesMax} bytes (bridges.event.bytes.max)`;
+      return `a message exceeds the maximum event size of ${eventBytesMax} bytes (bridges.event.bytes.max)`;
     const places = messages.slice(0, ids.length).map((leased) => this.#idOf(leased));
     const id = places.length === 1 ? places[0]! : digest(places.join(), 32);
     const body = Buffer.from(eventStart + records.join() + eventEnd);

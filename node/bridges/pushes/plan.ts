@@ -28,7 +28,7 @@ export function planPush(
     lack: (metadata, principal) =>
       new Rights(() => metadata.access, principal, vhost).has('read', 'queue', queue)
         ? null
-        : { reason: `its user '${user}' may not read '${queue}'`, hint: 'give the user that permission' },
+        : { reason: `user '${user}' does not have permission to read from '${queue}'`, hint: 'grant the user that permission' },
     create: (run) =>
       isStream(run.node.cluster.metadata, run.queue.shard) ? new StreamPush(run, terms) : new QueuePush(run, terms),
   };

@@ -78,8 +78,8 @@ export class StreamPush implements Work {
       propertiesBytesMax,
       deliver: (_reader, leaseOrdinal, message) => this.#take(leaseOrdinal - 1, message),
       cancelled: (_reader, reason) => fail(reason ?? noQueue(queue.vhost, queue.name)),
-      confirmed: (_first, last, ok) => last === this.#lastTag && this.#published?.(ok ? null : 'it is full or away'),
-      returned: () => this.#published?.('there is no such queue'),
+      confirmed: (_first, last, ok) => last === this.#lastTag && this.#published?.(ok ? null : 'the queue is full or unavailable'),
+      returned: () => this.#published?.('the queue does not exist'),
       publishFailed: (error) => {
         fail(error);
         this.#published?.(error.detail);
@@ -160,14 +160,14 @@ export class StreamPush implements Work {
     // A batch may have failed for another record's sake.
     if (first.failures < this.#terms.tries || records.length > 1) return this.#retryLater(first);
     const block = (more: string, hint: string) => {
-      const reason = `the record at offset ${first.offset} has failed in all its tries (${text})${more}`;
+      const reason = `the record at offset ${first.offset} failed on every attempt (${text})${more}`;
       this.#run.report({ state: 'blocked', reason, hint });
       this.#retryLater(first);
     };
     const queue = this.#terms['dead-letter-queue'];
-    if (queue === undefined) return block('', 'mend the handler, or give the push a dead-letter-queue');
+    if (queue === undefined) return block('', 'fix the handler, or set dead-letter-queue on the push');
     this.#deadLetter(first, queue, (problem) =>
-      block(`, and cannot go to queue '${queue}': ${problem}`, 'mend the handler, or the dead-letter queue'),
+      block(`, and cannot be dead-lettered to queue '${queue}': ${problem}`, 'fix the handler or the dead-letter queue'),
     );
   }
 
@@ -194,12 +194,12 @@ export class StreamPush implements Work {
     const { metadata } = node.cluster;
     const shard = metadata.queue(queue.vhost, target)?.shard;
     // Two pushes could hand a record to each other without an end.
-    if (shard !== undefined && isStream(metadata, shard)) return this.#published?.('it is a stream');
+    if (shard !== undefined && isStream(metadata, shard)) return this.#published?.('a stream cannot be used as the dead-letter queue');
     const hidden = hiddenAfterMove({ ...message, flags: 0 }, queue.name, target);
     const request = composeMove(message, target, principal.user, hidden, asDeadLetter);
     session.received();
     const result = request instanceof BrokerError ? request : this.#channel!.publish(request, ++this.#lastTag);
-    if (result !== 'routed') this.#published?.(result === 'unroutable' ? 'there is no such queue' : result.detail);
+    if (result !== 'routed') this.#published?.(result === 'unroutable' ? 'the queue does not exist' : result.detail);
   }
 
   #retryLater({ failures }: Pending): void {

@@ -134,7 +134,7 @@ export class Target {
     const asked = Math.min(outage.waitMilliseconds, options.retryAfterMillisecondsMax);
     this.#notBefore = Math.max(this.#notBefore, now + asked, now + Math.min(fair, options.probeMillisecondsMax));
     this.outage = outage;
-    const wait = asked > 0 ? `, and the target asks for a pause of ${Math.ceil(asked / 1000)} s` : '';
+    const wait = asked > 0 ? `, and the target requested a pause of ${Math.ceil(asked / 1000)} s` : '';
     this.#run.report({ state: 'down', reason: outage.text + wait, hint: outage.hint });
   }
 

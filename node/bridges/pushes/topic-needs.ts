@@ -16,12 +16,12 @@ export function topicLack(
 ): Omit<Obstacle, 'state'> | null {
   const rights = new Rights(() => metadata.access, principal, vhost);
   const mayNot = (what: string) => ({
-    reason: `its user '${principal.user}' may not ${what}`,
-    hint: 'give the user that permission',
+    reason: `user '${principal.user}' does not have permission to ${what}`,
+    hint: 'grant the user that permission',
   });
-  if (!rights.has('read', 'exchange', topic)) return mayNot(`read the exchange '${topic}'`);
+  if (!rights.has('read', 'exchange', topic)) return mayNot(`read from exchange '${topic}'`);
   if (deadLetters !== undefined && !rights.has('write', 'queue', deadLetters))
-    return mayNot(`write to the queue '${deadLetters}'`);
+    return mayNot(`write to queue '${deadLetters}'`);
   if (isTopic(metadata.exchange(vhost, topic))) return null;
-  return { reason: `there is no topic '${topic}' of SNS`, hint: 'create it, or do without the push' };
+  return { reason: `SNS topic '${topic}' does not exist`, hint: 'create the topic, or delete the push' };
 }

@@ -30,10 +30,10 @@ type Answered = Extract<Answer, { kind: 'answered' }>;
 
 const none: ReadonlySet<number> = new Set();
 const hints = {
-  forbidden: 'change the address, or the setting bridges.allow on every node',
-  lambda: "check the function's state and configuration in AWS Lambda, which has not run it",
-  unreached: 'start the target, or correct its address',
-  unanswered: "see the target's log; raise the timeout if it needs more time, or lower the concurrency to its workers",
+  forbidden: 'change the URL, or add its address to bridges.allow on every node',
+  lambda: 'AWS Lambda did not run the function; check its state and configuration',
+  unreached: 'start the target, or correct the URL',
+  unanswered: "check the target's log; raise the timeout if the target needs more time, or lower the concurrency to match its number of workers",
 };
 
 /** `now`: milliseconds since 1970. */
@@ -78,26 +78,26 @@ function isRefusedByLambda({ status, headers }: Answered): boolean {
 
 /** Null: the status is about the messages. */
 function outageHint(status: number): string | null {
-  if (status >= 300 && status <= 399) return 'no redirect is followed: use the final address';
-  if ([401, 403, 407].includes(status)) return 'correct the keys or headers with which the push proves itself';
-  if ([404, 405, 410].includes(status)) return 'correct the address; a handler refuses one message with 400 or 500';
+  if (status >= 300 && status <= 399) return 'pushes do not follow redirects: use the final URL';
+  if ([401, 403, 407].includes(status)) return 'correct the keys or headers that the push uses to authenticate';
+  if ([404, 405, 410].includes(status)) return 'correct the URL; to reject a single message, the handler must respond with 400 or 500';
   if (status === 429) return 'lower the rate or the concurrency of the push';
   // From 520 on: Cloudflare's words for a server that it cannot reach.
   const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);
-  return isDown ? 'see the log of the target, or of the proxy before it' : null;
+  return isDown ? 'check the log of the target, or of the proxy in front of it' : null;
 }
 
 /** Returns the positions in `batchItemFailures`, or why all messages have failed. */
 function failuresOfFunction({ headers, body }: Answered, ids: readonly string[]): ReadonlySet<number> | string {
-  if (headers['x-amz-function-error'] !== undefined) return 'the function has failed';
-  if (body === null) return 'the answer is longer than bridges.answer.bytes.max';
+  if (headers['x-amz-function-error'] !== undefined) return 'the function failed';
+  if (body === null) return 'the response is larger than bridges.answer.bytes.max';
   const text = body.toString().trim();
   if (text === '') return none;
   let result: Record<string, unknown>;
   try {
     result = Object(JSON.parse(text));
   } catch {
-    return 'the answer is neither JSON nor empty';
+    return 'the response is neither JSON nor empty';
   }
   if (text.startsWith('"') && text.includes('itemIdentifier')) return 'batchItemFailures is encoded as JSON twice';
   // Lambda's emulator sets no header.
@@ -105,12 +105,12 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
     typeof result.errorType === 'string' ||
     (typeof result.errorMessage === 'string' && Object.keys(result).length === 1)
   )
-    return 'the function has failed';
+    return 'the function failed';
   const named = fieldOf(result, 'batchItemFailures', 'BatchItemFailures') ?? [];
-  if (!Array.isArray(named)) return 'batchItemFailures is no list';
+  if (!Array.isArray(named)) return 'batchItemFailures is not a list';
   const failedIds = new Set(named.map((item) => fieldOf(item, 'itemIdentifier', 'ItemIdentifier')));
   const known = new Set<unknown>(ids);
-  if (![...failedIds].every((id) => known.has(id))) return 'batchItemFailures names a message that was not sent';
+  if (![...failedIds].every((id) => known.has(id))) return 'batchItemFailures lists a message that was not sent';
   return new Set([...ids.keys()].filter((at) => failedIds.has(ids[at])));
 }
 

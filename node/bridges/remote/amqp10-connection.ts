@@ -168,7 +168,7 @@ export class Amqp10Connection implements FrameSink {
 
   /** Ends once the broker has read all that was sent. */
   close(): void {
-    if (!this.isOpen) return this.fail('was left');
+    if (!this.isOpen) return this.fail('was disconnected by Warren');
     const { vhost, component, name } = this.#run.parameter;
     const isDeleted = this.#run.node.cluster.metadata.parameters.parameter(vhost, component, name) === undefined;
     // Closing the link ends a durable subscription, which must collect messages during a pause or a restart.
@@ -186,7 +186,7 @@ export class Amqp10Connection implements FrameSink {
   header(bytes: Buffer): void {
     const isFirst = this.#stage === 'greeting';
     if (!bytes.equals(isFirst ? saslHeader : amqpHeader))
-      return this.fail('does not speak AMQP 1.0 with SASL', 'check the port, and whether it needs amqps');
+      return this.fail('does not speak AMQP 1.0 with SASL', 'check the port, and whether the broker requires amqps://');
     this.awaitsHeader = false;
     if (isFirst) this.#stage = 'sasl';
   }
@@ -206,7 +206,7 @@ export class Amqp10Connection implements FrameSink {
     try {
       this.#reader.push(chunk);
     } catch (error) {
-      this.fail(`has sent an invalid frame (${printable(faultOf(error).detail)})`);
+      this.fail(`sent an invalid frame (${printable(faultOf(error).detail)})`);
     }
     if (this.isOpen) this.#events.read();
   }
@@ -215,12 +215,12 @@ export class Amqp10Connection implements FrameSink {
     const { user, password, mechanism, hostname, containerId, heartbeatSeconds } = this.address;
     if (fields.kind === 'sasl-mechanisms') {
       if (!fields.symbols(0, 'sasl-server-mechanisms').includes(mechanism))
-        return this.fail(`has no login by ${mechanism}`, 'change the user and password, or sasl, in the URI');
+        return this.fail(`does not support ${mechanism} authentication`, 'change the credentials or the sasl parameter in the URI');
       const response = Buffer.from(mechanism === 'PLAIN' ? `\0${user}\0${password}` : '');
       return this.#send('sasl-init', symbol(mechanism), response);
     }
     if (fields.kind !== 'sasl-outcome') return this.#unexpected(fields);
-    if (fields.required(0, 'code') !== 0) return this.fail(`has rejected the login by ${mechanism}`, loginHint);
+    if (fields.required(0, 'code') !== 0) return this.fail(`rejected the login (${mechanism})`, loginHint);
     const { component, name } = this.#run.parameter;
     const limits = [uint(frameBytesMax), ushort(0), uint(1_000 * heartbeatSeconds)];
     const properties = symbolMap({ product: 'Warren', connection_name: `${component} ${name}` });
@@ -283,7 +283,7 @@ export class Amqp10Connection implements FrameSink {
 
   #finishClose({ kind }: Fields): void {
     if (kind === 'end') this.#send('close');
-    else if (kind === 'close') this.fail('was left');
+    else if (kind === 'close') this.fail('was disconnected by Warren');
   }
 
   #refused(error: Value): void {
@@ -294,12 +294,12 @@ export class Amqp10Connection implements FrameSink {
     this.#transport.flush();
     const isOfUser = condition === 'amqp:unauthorized-access' || condition === 'amqp:not-allowed';
     const hint =
-      condition === 'amqp:not-found' ? 'check the address, and declare its queue or exchange' : reconnectHint;
+      condition === 'amqp:not-found' ? 'check the address, and declare the queue or exchange that it refers to' : reconnectHint;
     this.fail(`returned the error "${printable(this.refusal)}"`, isOfUser ? loginHint : hint);
   }
 
   #unexpected({ kind }: Fields): void {
-    this.fail(`has sent an unexpected ${kind}`);
+    this.fail(`sent an unexpected ${kind}`);
   }
 
   /** Only a receiving link sends these, so the session has sent no transfer. */

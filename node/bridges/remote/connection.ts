@@ -55,7 +55,7 @@ export class Connection {
       keeps: (bodyBytes) => this.#state === 'open' && events.keeps(bodyBytes),
       begun: (head) => events.begun?.(head),
       divert: (head) => events.divert?.(head),
-      message: (message) => (this.#state === 'open' ? events.message(message) : this.#broken('a message too early')),
+      message: (message) => (this.#state === 'open' ? events.message(message) : this.#broken('a message before the connection was open')),
       broken: (what) => this.#broken(what),
     });
     this.#transport = new Transport(run, address, protocolHeader, {
@@ -135,7 +135,7 @@ export class Connection {
 
   /** Ends once the broker has read all that was sent. */
   close(): void {
-    const end = () => this.fail('was left');
+    const end = () => this.fail('was disconnected by Warren');
     if (this.#state !== 'open' || this.alarm !== null) return end();
     this.ask({ kind: 'channel.close', ...closing }, () => this.ask({ kind: 'connection.close', ...closing }, end));
   }
@@ -156,7 +156,7 @@ export class Connection {
     // A proxy can hide this cluster from the guard, and make the node seem a local program.
     if (this.isDetour) return this.fail('is this cluster');
     if (!`${mechanisms}`.split(' ').includes(mechanism))
-      return this.fail(`has no login by ${mechanism}`, 'change auth_mechanism in the URI');
+      return this.fail(`does not support ${mechanism} authentication`, 'change auth_mechanism in the URI');
     this.clusterName =
       typeof serverProperties.cluster_name === 'string' ? printable(serverProperties.cluster_name) : '';
     this.send(login(`${parameter.component} ${parameter.name}`, user, password, mechanism));
@@ -197,7 +197,7 @@ export class Connection {
         this.alarm = 'reason' in method ? printable(method.reason) : null;
         return;
       case 'basic.cancel':
-        return this.fail('has cancelled the consumer');
+        return this.fail('cancelled the consumer');
       case 'channel.close':
       case 'connection.close':
         return this.#refused(method);
@@ -222,12 +222,12 @@ export class Connection {
     this.refusal = replyText;
     const isOfUser = replyCode === ReplyCode.accessRefused || replyCode === ReplyCode.notAllowed;
     const hint = isOfUser ? loginHint : reconnectHint;
-    this.fail(`has answered ${replyCode} ${printable(replyText)}`, hint);
+    this.fail(`returned the error ${replyCode} ${printable(replyText)}`, hint);
   }
 
   #broken(what: string): void {
     if (this.#state === 'greeting')
-      this.fail('does not speak AMQP 0-9-1', 'check the port, and whether it needs amqps');
-    else this.fail(`has sent ${what}`);
+      this.fail('does not speak AMQP 0-9-1', 'check the port, and whether the broker requires amqps://');
+    else this.fail(`sent ${what}`);
   }
 }

@@ -65,7 +65,7 @@ export class Peer {
   abort(): void {
     this.#rest?.cancel();
     this.#stopped ??= () => {};
-    this.#latest?.fail('was left');
+    this.#latest?.fail('was disconnected by Warren');
   }
 
   #addressOf(uri: string): Address | Amqp10Address | string {
@@ -90,8 +90,8 @@ export class Peer {
       return this.#closed(
         {
           state: 'blocked',
-          reason: 'it has a placeholder in place of a URI',
-          hint: 'define it again with the URI of the other broker',
+          reason: 'the definition contains a placeholder instead of a URI',
+          hint: 'update the definition with the URI of the remote broker',
         },
         began,
       );

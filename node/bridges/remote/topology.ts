@@ -21,7 +21,7 @@ export function ensureQueue(connection: Connection, queue: string, table: Argume
 /** Ends the connection if the queue is known to be missing. */
 export function expectQueue(connection: Connection, queue: string, done: () => void): void {
   connection.ask(declaration(queue, null), done, (code) =>
-    code === ReplyCode.notFound ? connection.fail(`has no queue '${queue}'`, 'declare it') : done(),
+    code === ReplyCode.notFound ? connection.fail(`has no queue '${queue}'`, 'declare the queue on the remote broker') : done(),
   );
 }
 
@@ -84,6 +84,6 @@ export const ownName = (label: string, owner: readonly unknown[]): string =>
 /** As `expectQueue`. */
 export function expectExchange(connection: Connection, name: string, done: () => void): void {
   findExchange(connection, name, (exists) =>
-    exists ? done() : connection.fail(`has no exchange '${name}'`, 'declare it'),
+    exists ? done() : connection.fail(`has no exchange '${name}'`, 'declare the exchange on the remote broker'),
   );
 }

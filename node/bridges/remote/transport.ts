@@ -31,8 +31,8 @@ const unsentWindowsMax = 8;
 const silentHeartbeatsMax = 2.5;
 const tickMillisecondsMin = 100;
 
-export const reconnectHint = 'it connects again by itself, and messages wait at their source';
-export const loginHint = "check the URI's user, password and vhost, and the permissions there";
+export const reconnectHint = 'Warren reconnects automatically, and messages wait at the source until then';
+export const loginHint = "check the user, password and vhost in the URI, and the user's permissions on the remote broker";
 
 /** Words of another broker reach logs and terminals. */
 export const printable = (text: string): string => text.slice(0, 255).replace(/\p{C}/gu, ' ');
@@ -67,7 +67,7 @@ export class Transport {
       closed: (reason, isForbidden) =>
         this.#end(
           isForbidden
-            ? { state: 'blocked', reason, hint: "change the URI, or the nodes' settings" }
+            ? { state: 'blocked', reason, hint: 'change the URI or the node settings' }
             : { state: 'down', reason, hint: reconnectHint },
         ),
     });
@@ -93,7 +93,7 @@ export class Transport {
     if (this.#isClosed || pieces.length === 0) return;
     const { messageBytesMax, windowBytes } = this.#run.node.options;
     const bytesMax = unsentWindowsMax * windowBytes + (this.hasPublished ? messageBytesMax : 0);
-    if (this.#wire.unsentBytes > bytesMax) this.fail('does not read what it is sent');
+    if (this.#wire.unsentBytes > bytesMax) this.fail('is not reading the data that Warren sends');
     else this.#wire.write(pieces);
   }
 
@@ -129,7 +129,7 @@ export class Transport {
       this.#silentMilliseconds += tick;
       if (this.#host.isOwed()) this.#owedMilliseconds += tick;
       const isSilent = this.#silentMilliseconds > silentHeartbeatsMax * 1_000 * this.#address.heartbeatSeconds;
-      if (isSilent || this.#owedMilliseconds > this.#run.node.options.remoteMilliseconds) this.fail('does not answer');
+      if (isSilent || this.#owedMilliseconds > this.#run.node.options.remoteMilliseconds) this.fail('is not responding');
     });
   }
 

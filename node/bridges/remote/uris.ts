@@ -73,16 +73,16 @@ export function readAddress(uri: string, defaultVhost = '/'): Address | string {
       uri,
     );
   if (parts === null)
-    return 'is no URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST, with %40 for @, %2F for / and so on';
+    return 'must be a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST, with special characters percent-encoded (%40 for @, %2F for /)';
   const [, secure, user, password = 'guest', host, digits, path, search = ''] = parts;
   const port = Number(digits || (secure ? 5671 : 5672));
-  if (port < 1 || port > 65_535) return 'needs a port from 1 to 65535';
+  if (port < 1 || port > 65_535) return 'must have a port from 1 to 65535';
   const query = queryOf(search);
   const problem = queryProblem(query);
   if (problem !== null) return problem;
   try {
     const vhost = path ? decodeURIComponent(path) : defaultVhost;
-    if (Buffer.byteLength(vhost) > 255) return 'has a vhost of more than 255 bytes';
+    if (Buffer.byteLength(vhost) > 255) return 'has a vhost name longer than 255 bytes';
     return {
       // Only the parser of HTTP's addresses turns `0x7f.1` into the form that the guard knows.
       host: new URL(`http://${host}`).hostname.replace(/^\[|\]$/g, ''),
@@ -94,7 +94,7 @@ export function readAddress(uri: string, defaultVhost = '/'): Address | string {
       shown: shownUri(uri),
     };
   } catch {
-    return 'has an invalid host, or a % that begins no code: write %25 for it';
+    return 'has an invalid host or invalid percent-encoding: write a literal % as %25';
   }
 }
 
@@ -124,8 +124,8 @@ const queryOf = (search: string) => new URLSearchParams(search.replaceAll('+', '
 export const shownUri = (uris: Uris): string => [uris].flat()[0]!.replace(/(?<=\/\/)[^/?]*@|\?.*/gs, '');
 
 const queryRules = {
-  heartbeat: [/^\d{1,4}$/, 'seconds, at most 9999'],
-  idle_time_out: [/^\d{1,7}$/, 'milliseconds, at most 9999999'],
+  heartbeat: [/^\d{1,4}$/, 'a number of seconds up to 9999'],
+  idle_time_out: [/^\d{1,7}$/, 'a number of milliseconds up to 9999999'],
   sasl: [/^(anon|plain|external)$/, 'anon, plain or external'],
   verify: [/^verify_(peer|none)$/, 'verify_peer or verify_none'],
   auth_mechanism: [/^(plain|amqplain|external)$/i, 'plain or external'],
@@ -134,7 +134,7 @@ const queryRules = {
 
 function queryProblem(query: URLSearchParams): string | null {
   for (const [name, [pattern, allowed]] of Object.entries(queryRules))
-    if (query.has(name) && !pattern.test(query.get(name)!)) return `has an invalid ${name}: give ${allowed}`;
+    if (query.has(name) && !pattern.test(query.get(name)!)) return `has an invalid ${name}: expected ${allowed}`;
   return null;
 }
 

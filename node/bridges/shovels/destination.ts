@@ -38,18 +38,18 @@ interface Way {
 const copiesMax = 4_096;
 const routingMillisecondsMax = 5;
 
-const byItself = 'it goes on by itself once that has changed';
+const byItself = 'forwarding resumes automatically once the cause is resolved';
 export const blocked = (until: Hindrance['until'], reason: string, hint: string): Hindrance => ({
   state: 'blocked',
   until,
   reason,
   hint,
 });
-const alarmed = (alarm: string) => blocked('time', `it may not publish: ${alarm}`, 'see the findings about disks');
+const alarmed = (alarm: string) => blocked('time', `publishing is blocked: ${alarm}`, 'check the findings for disk problems');
 export const unreachable: Obstacle = {
   state: 'down',
-  reason: 'a queue of its destination does not answer',
-  hint: 'see the findings about the nodes; no message is lost meanwhile',
+  reason: 'a destination queue is not responding',
+  hint: 'check the findings for node problems; no messages are lost in the meantime',
 };
 
 export const unmeasured: Hindrance = { ...unreachable, until: 'measured' };
@@ -60,14 +60,14 @@ export function loopErrorOf(course: Course, routingKey: string): Hindrance | nul
   if (course === 'round')
     return blocked(
       'change',
-      `a message with the routing key '${routingKey}' would come back to it, and go round for ever`,
-      'pause or change a shovel of the circle, or a binding',
+      `a message with the routing key '${routingKey}' would be routed back to the source and loop forever`,
+      'break the loop: pause or change one of its shovels, or change a binding',
     );
   if (course === 'unknown')
     return blocked(
       'change',
-      'later shovels lead to more queues than bridges.shovel.circle.queues.max, so it cannot tell whether its next message would go round',
-      'raise that setting, or pause a later shovel',
+      'downstream shovels reach more queues than bridges.shovel.circle.queues.max, so Warren cannot check whether the next message would loop',
+      'raise that setting, or pause a downstream shovel',
     );
   return null;
 }
@@ -191,18 +191,18 @@ export class Destination {
   /** Null: the message is dropped. */
   #unroutable({ exchange, routingKey }: Publication, { isNarrowed }: Route): Hindrance | null {
     const { target, definition } = this.#terms;
-    if (target !== null) return blocked('change', `there is no queue '${target.name}'`, 'declare it');
+    if (target !== null) return blocked('change', `queue '${target.name}' does not exist`, 'declare the queue');
     if (definition['dest-unroutable'] === 'drop') return null;
     if (isNarrowed)
       return blocked(
         'change',
-        `no selector at exchange '${exchange}' takes its next message, with the routing key '${routingKey}'`,
+        `no selector on exchange '${exchange}' matches the next message (routing key '${routingKey}')`,
         'bind a queue without a selector, or set dest-unroutable to drop',
       );
     return blocked(
       'change',
-      `exchange '${exchange || 'amq.default'}' has no queue for its next message, with the routing key '${routingKey}'`,
-      'bind a queue, give the exchange an alternate exchange, or set dest-unroutable to drop',
+      `exchange '${exchange || 'amq.default'}' cannot route the next message (routing key '${routingKey}') to any queue`,
+      'bind a queue, configure an alternate exchange, or set dest-unroutable to drop',
     );
   }
 
@@ -211,8 +211,8 @@ export class Destination {
     const tooLarge = ({ name }: QueueRecord, bytes: number) =>
       blocked(
         'change',
-        `its next message has ${bodyBytes} bytes, and '${name}' takes ${bytes} at most`,
-        'change the destination, or pause the shovel and take the message out of its source',
+        `the next message is ${bodyBytes} bytes, but '${name}' accepts at most ${bytes} bytes`,
+        'change the destination, or pause the shovel and remove the message from the source',
       );
     const { stream, limited } = way;
     if (stream !== null && bodyBytes > streamBounds.bodyBytesMax) return tooLarge(stream, streamBounds.bodyBytesMax);
@@ -221,7 +221,7 @@ export class Destination {
       const room = this.#rooms.get(queue.uid);
       if (room === undefined) return unmeasured;
       if (room.messages > 0 && room.bytes >= bodyBytes) continue;
-      const hint = 'it goes on when consumers make room, or the limit is raised';
+      const hint = 'forwarding resumes when consumers free up space in the queue, or when its limit is raised';
       return { state: 'down', until: 'measured', reason: `queue '${queue.name}' is full`, hint };
     }
     for (const { queue } of limited) {

@@ -42,8 +42,8 @@ const wideCopiesMin = 8;
 const retryMillisecondsMin = 2;
 
 const throttled: Hindrance = {
-  ...{ state: 'blocked', until: 'time', reason: 'its user or virtual host has reached the limit of its rate' },
-  hint: 'it goes on by itself, or sooner with a higher limit',
+  ...{ state: 'blocked', until: 'time', reason: 'the user or virtual host has reached its rate limit' },
+  hint: 'forwarding resumes automatically; raise the limit to forward faster',
 };
 
 export class Forwarder implements Outlet {

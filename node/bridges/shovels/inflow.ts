@@ -31,8 +31,8 @@ const ownShare = 1 / 16;
 
 const crowded: Obstacle = {
   state: 'blocked',
-  reason: 'other messages from other brokers take the memory for its next one',
-  hint: 'pause the shovels that are slow or held up, or raise bridges.bytes.max',
+  reason: 'there is not enough memory for the next message, because other messages from remote brokers are using it',
+  hint: 'pause the shovels that are slow or blocked, or raise bridges.bytes.max',
 };
 
 export class Inflow {
@@ -176,7 +176,7 @@ export class Inflow {
     const { node, parameter } = this.#run;
     const details = { vhost: parameter.vhost, [parameter.component]: parameter.name, reason };
     if (this.hasBacklog)
-      node.log.warn(details, 'a bridge has lost its connection, and has to ask for its backlog again');
+      node.log.warn(details, 'a shovel or federation link lost its connection and must fetch its backlog again');
     this.#drop();
   }
 
@@ -236,8 +236,8 @@ export class Inflow {
       changed: () => this.review(),
       failed: () => {
         const { connection } = this.#host.intake();
-        const what = "has sent messages that this node's disk has not kept";
-        this.#giveUp(`its source ${what}`);
+        const what = 'sent messages that this node could not buffer on disk';
+        this.#giveUp(`the source ${what}`);
         if (connection === null) this.#host.intake().lose(0);
         else connection.fail(what);
       },

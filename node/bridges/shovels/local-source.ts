@@ -17,13 +17,13 @@ import { missingExchange } from './needs.ts';
 const parkedLooksMax = 60;
 
 const crowded: Hindrance = {
-  ...{ state: 'blocked', until: 'time', reason: "other shovels' large messages take the memory for its next one" },
-  hint: 'it goes on by itself; bridges.bytes.max sets that memory',
+  ...{ state: 'blocked', until: 'time', reason: 'there is not enough memory for the next message, because large messages in other shovels are using it' },
+  hint: 'forwarding resumes automatically; bridges.bytes.max sets the memory limit',
 };
 const standingBy: Obstacle = {
   state: 'blocked',
-  reason: 'another consumer is the single active one of its queue',
-  hint: 'it takes over when that one ends',
+  reason: 'another consumer is the single active consumer of the source queue',
+  hint: 'forwarding starts when that consumer stops',
 };
 
 export class LocalSource implements Source {

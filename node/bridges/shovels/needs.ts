@@ -17,14 +17,14 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
   const { source, binding, onward, target, properties } = terms;
   const rightsIn = (vhost: string) => new Rights(() => metadata.access, principal, vhost);
   const [from, to] = [rightsIn(source.vhost), rightsIn(onward.vhost)];
-  const need = (isMet: boolean, field: Lack['field'], what: string, hint = 'give the user that permission') =>
-    isMet ? null : { field, reason: `its user '${principal.user}' may not ${what}`, hint };
+  const need = (isMet: boolean, field: Lack['field'], what: string, hint = 'grant the user that permission') =>
+    isMet ? null : { field, reason: `user '${principal.user}' does not have permission to ${what}`, hint };
   const enter = (rights: Rights, field: Lack['field'], vhost: string) =>
     need(
       rights.vhostRefusal() === null,
       field,
       `use vhost '${vhost}'`,
-      'check its name, and give the user permissions there',
+      'check the vhost name, and grant the user permissions in that vhost',
     );
   const declare = (rights: Rights, field: Lack['field'], end: QueueEnd | null) =>
     end === null || end.arguments === null || metadata.queue(end.vhost, end.name) !== undefined
@@ -32,14 +32,14 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
       : need(rights.has('configure', 'queue', end.name), field, `declare the missing queue '${end.name}'`);
   // Topic permissions count for every type of exchange, because the queue may hold messages of an earlier topic exchange of that name.
   const bind = (name: string, key: string) =>
-    need(from.has('read', 'exchange', name), 'src-exchange', `read '${name}'`) ??
+    need(from.has('read', 'exchange', name), 'src-exchange', `read from '${name}'`) ??
     need(from.topicRefusal('read', name, key) === null, 'src-exchange-key', `read the topic '${key}'`);
   const { exchange } = onward;
   const { userId = principal.user } = properties;
-  const tagHint = 'give the user the tag impersonator';
+  const tagHint = 'give the user the impersonator tag';
   const take = () =>
     binding === null
-      ? (need(from.has('read', 'queue', source.name), 'src-queue', `read '${source.name}'`) ??
+      ? (need(from.has('read', 'queue', source.name), 'src-queue', `read from '${source.name}'`) ??
         declare(from, 'src-queue', source))
       : bind(binding.exchange, binding.routingKey);
   const give = () =>
@@ -58,7 +58,7 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
     need(
       terms.from === null || !terms.keepsUserId || to.mayTrustUserIds,
       'trust-user-id',
-      'pass on the user_id of another broker',
+      'forward the user_id from a remote broker',
       tagHint,
     );
   const [takesHere, givesHere] = [terms.from === null, terms.to === null];
@@ -75,4 +75,4 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
 export const missingExchange = (metadata: MetadataView, vhost: string, name = ''): Obstacle | null =>
   name === '' || metadata.exchange(vhost, name) !== undefined
     ? null
-    : { state: 'blocked', reason: `no exchange '${name}' in vhost '${vhost}'`, hint: 'declare it' };
+    : { state: 'blocked', reason: `no exchange '${name}' in vhost '${vhost}'`, hint: 'declare the exchange' };

@@ -89,10 +89,10 @@ export class Publisher implements Outlet {
   get obstacle(): Obstacle | null | undefined {
     const connection = this.#connection;
     if (connection === null) return this.#peer.obstacle;
-    if (connection.alarm !== null) return this.#down(`takes no messages: ${connection.alarm}`, 'see the alarms there');
+    if (connection.alarm !== null) return this.#down(`has blocked publishing: ${connection.alarm}`, 'check the alarms on the remote broker');
     const { patienceMilliseconds, stopMilliseconds } = this.#run.node.options;
     if (this.#silentLooks > 1 + stopMilliseconds / patienceMilliseconds)
-      return this.#down('confirms nothing', 'see its queues; messages wait at their source');
+      return this.#down('is not confirming messages', 'check the queues on the remote broker; messages wait at the source in the meantime');
     return this.#heldLooks > 1 ? this.#lastRefusal : null;
   }
 
@@ -134,7 +134,7 @@ export class Publisher implements Outlet {
     if (this.isIdle || this.#connection!.alarm !== null) return;
     // Another node of the broker may have a majority. A large message takes longer on a slow line.
     if (++this.#silentLooks * patienceMilliseconds > remoteMilliseconds * (1 + this.#bytes / windowBytes))
-      this.#connection!.fail('confirms nothing');
+      this.#connection!.fail('is not confirming messages');
   }
 
   #prepare(connection: PeerConnection): void {
@@ -192,13 +192,13 @@ export class Publisher implements Outlet {
       else if (isTaken) this.#taken.add(flight.message);
       else if (why !== undefined)
         this.#refusal ??= this.#down(
-          `has not accepted its next message: ${why}`,
-          'check dest-address and the queues there; it tries again by itself',
+          `did not accept the next message: ${why}`,
+          'check dest-address and the queues on the remote broker; Warren retries automatically',
         );
       else
         this.#refusal ??= this.#down(
-          'has refused its next message',
-          'a queue there is full, or has no majority; it goes on by itself',
+          'rejected the next message',
+          'a queue on the remote broker is full or has no quorum; Warren retries automatically',
         );
     }
   }
@@ -207,10 +207,10 @@ export class Publisher implements Outlet {
     const { exchange, routingKey } = publication;
     const { target } = this.#terms;
     this.#hasLostQueue = target?.arguments != null;
-    if (target !== null) return this.#down(`has no queue '${routingKey}'`, 'declare it');
+    if (target !== null) return this.#down(`has no queue '${routingKey}'`, 'declare the queue on the remote broker');
     return this.#down(
-      `has no queue for its next message, with the exchange '${exchange}' and the routing key '${routingKey}'`,
-      'bind a queue there, or set dest-unroutable to drop',
+      `cannot route the next message (exchange '${exchange}', routing key '${routingKey}') to any queue`,
+      'bind a queue on the remote broker, or set dest-unroutable to drop',
     );
   }
 

@@ -68,8 +68,8 @@ export class RemotePlace {
   get obstacle(): Obstacle | null {
     if (this.#expected === 0) return null;
     const hint =
-      'if the stream was declared again, add the shovel under another name; if retention has emptied it, do nothing';
-    return { state: 'down', reason: `its stream has no record from the offset ${offsetIn(this.#expected)} on`, hint };
+      'if the stream was recreated, add the shovel again under a different name; if retention emptied the stream, no action is needed';
+    return { state: 'down', reason: `the source stream has no records at or after offset ${offsetIn(this.#expected)}`, hint };
   }
 
   /** Returns the arguments of a consumer that goes on after this position. */

@@ -46,7 +46,7 @@ const streamRefusal = "invalid arg 'x-priority'";
 
 const countsStream: Obstacle = {
   state: 'blocked',
-  reason: 'its source is a stream of another broker, which does not work with src-delete-after',
+  reason: 'src-delete-after is not supported when the source is a stream on a remote broker',
   hint: 'define the shovel without src-delete-after',
 };
 
@@ -392,9 +392,9 @@ export class RemoteSource implements Source {
     this.#resting = {
       ...{
         state: 'down',
-        reason: `its connections end before their first message, or within their largest: ${reason}`,
+        reason: `connections to the source keep closing before the first message arrives, or during the largest message: ${reason}`,
       },
-      hint: `each try may count as a failed delivery there, so it waits ${Math.ceil(milliseconds / 1_000)} seconds, or until it is paused and resumed`,
+      hint: `the remote broker may count each attempt as a failed delivery, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying; pause and resume to retry immediately`,
     };
     this.#later('rest', milliseconds, () => {
       this.#resting = null;
@@ -428,12 +428,12 @@ export class RemoteSource implements Source {
   #arrived(message: Received): void {
     const [connection, intake] = [this.#peer.connection!, this.intake!];
     if (intake.connection !== connection || !Number.isSafeInteger(message.tag) || message.tag === 0)
-      return connection.fail('has sent a message that nobody asked for');
+      return connection.fail('sent an unexpected message');
     const position = this.#place === null || this.#isOver ? 0 : this.#place.read(message);
     if (position === 'foreign')
       return connection.fail(
-        'has another stream than before, or a queue',
-        'it reads a new stream from its first record; a queue takes no x-stream-offset',
+        'now has a different stream, or a queue, under the source name',
+        'a new stream is read from its first record; if the source is a queue, remove x-stream-offset',
       );
     if (this.#lacking !== null) this.#lack(null);
     if (position === 'known') intake.repeated(message.tag);
@@ -463,7 +463,7 @@ export class RemoteSource implements Source {
   /** `properties` null: they are malformed. */
   #faultOf({ bodyBytes }: Received, properties: Buffer | null): Hindrance | null {
     const { messageBytesMax, frameBytesMax } = this.#run.node.options;
-    if (bodyBytes > messageBytesMax) return faulty(`has ${bodyBytes} bytes`, 'raise amqp.message.bytes.max, or ');
+    if (bodyBytes > messageBytesMax) return faulty(`is too large (${bodyBytes} bytes)`, 'raise amqp.message.bytes.max, or ');
     if (properties === null) return faulty('has malformed properties', '');
     if (properties.length + contentHeaderFixedBytes + frameOverheadBytes > frameBytesMax)
       return faulty(`has ${properties.length} bytes of properties`, 'raise amqp.frame.bytes.max, or ');
@@ -478,7 +478,7 @@ export class RemoteSource implements Source {
       if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus)
         return deleteQueue(connection, queue, done);
       const details = { vhost: parameter.vhost, queue, uri: connection.address.shown };
-      node.log.warn(details, 'a deleted bridge has left a queue with messages at another broker');
+      node.log.warn(details, 'a deleted shovel or federation link left a non-empty queue on a remote broker');
       done();
     };
     this.#feed.unbind!(connection);
@@ -487,4 +487,4 @@ export class RemoteSource implements Source {
 }
 
 const faulty = (what: string, way: string): Hindrance =>
-  blocked('change', `its next message ${what}`, `${way}pause it, and take the message out of its source`);
+  blocked('change', `the next message ${what}`, `${way}pause forwarding and remove the message from the source`);

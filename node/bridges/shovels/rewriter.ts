@@ -93,8 +93,8 @@ export class Rewriter {
         ? null
         : blocked(
             'change',
-            `its next message has passed ${hops} shovels between brokers, and may go round for ever`,
-            'open the circle, and raise max-hops of this shovel',
+            `the next message may be in a loop: its hop count between brokers has reached ${hops}`,
+            'break the loop, then raise max-hops on this shovel',
           );
     if (counted === undefined && spent.length === 0) return withMoreHeaders(properties, firstHop);
     return withHeaders(properties, [...spent, hopsHeader], [longField(hopsHeader, hops + 1)]);

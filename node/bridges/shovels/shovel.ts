@@ -96,7 +96,7 @@ export class Shovel implements Work, Course {
     node.cluster.changeMetadata({ kind: 'clearParameter', vhost, component, name, expects }, (result) => {
       if (result === null) compartment.run(() => fail(metadataUnavailable()));
       else if (result.code === ResultCode.ok)
-        node.log.info({ vhost, shovel: name }, 'a shovel has finished, and is deleted');
+        node.log.info({ vhost, shovel: name }, 'a shovel finished and was deleted');
     });
   }
 
