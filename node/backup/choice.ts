@@ -34,8 +34,8 @@ const isLate = ({ kind }: MetadataRow): boolean => kind === 'bridge' || kind ===
 export function choose(contents: Contents, wish: Wish | null, here: readonly MetadataRow[]): Choice {
   const rows = wish === null ? contents.metadata : rowsIn(contents.metadata, wish);
   if (wish !== null && rows.length === 0) {
-    const hint = guess(contents.metadata, wish) ?? '--backup chooses an earlier one';
-    throw new BackupProblem(`backup ${contents.id} has no ${describeScope(wish)}: ${hint}`);
+    const hint = guess(contents.metadata, wish) ?? 'select an earlier backup with --backup';
+    throw new BackupProblem(`backup ${contents.id} does not contain ${describeScope(wish)}: ${hint}`);
   }
   if (wish !== null && !isVhost(wish)) return chooseOne(contents, rows, wish, here);
   const isWanted = ({ vhost }: { readonly vhost: string }) => vhost === (wish?.vhost ?? vhost);

@@ -39,7 +39,7 @@ async function* framesOf(source: Source, cut: GroupCut): AsyncGenerator<Buffer[]
     needed = Number.isFinite(frameBytes(joined, read)) ? frameBytes(joined, read) : 0;
     yield frames;
   }
-  if (bytes > 0) throw new BackupProblem('a node has ended a cut within a frame: run the command again');
+  if (bytes > 0) throw new BackupProblem('a node sent incomplete backup data: run the command again');
 }
 
 export async function* notesOf(source: Source, cut: GroupCut): AsyncGenerator<CutNote> {

@@ -84,7 +84,7 @@ export async function listBackups(store: ObjectStore): Promise<Listing> {
 function parseManifest(id: string, bytes: Buffer): Manifest | string {
   try {
     const file = JSON.parse(bytes.toString());
-    if (file.format > format) return 'is of a later release of Warren: use that one';
+    if (file.format > format) return 'was written by a newer release of Warren: use that release';
     if (file.format >= 1 && file.sha256 === sumOf(file.manifest) && file.manifest.id === id) return file.manifest;
   } catch {}
   return 'is damaged';
@@ -101,9 +101,9 @@ export async function findBackup(
   what = () => '',
 ): Promise<Manifest> {
   const { manifests, unreadable } = await listBackups(store);
-  const choose = `"warren backup list ${store.location}" shows the backups, and --backup chooses one`;
+  const choose = `List the backups with "warren backup list ${store.location}", and select one with --backup`;
   if (id === undefined && manifests.some(({ cluster }) => cluster.id !== manifests[0]!.cluster.id))
-    throw new BackupProblem(`${store.location} has backups of several clusters. ${choose}`);
+    throw new BackupProblem(`${store.location} contains backups of several clusters. ${choose}`);
   let found: Manifest | undefined;
   for (const one of manifests.toReversed())
     if (found === undefined && (id === undefined ? await fits(one) : one.id === id)) found = one;
@@ -112,7 +112,7 @@ export async function findBackup(
   if (found !== undefined) return found;
   if (id !== undefined) throw new BackupProblem(`${store.location} has no backup ${id}. ${choose}`);
   if (manifests.length > 0) throw new BackupProblem(`${store.location} has no backup of ${what()}. ${choose}`);
-  throw new BackupProblem(`${store.location} has no backup: it has no manifest in ${manifestsFolder}/`);
+  throw new BackupProblem(`${store.location} contains no backups: there is no manifest in ${manifestsFolder}/`);
 }
 
 export async function readContents(store: ObjectStore, key: Buffer | null, manifest: Manifest): Promise<Contents> {
@@ -120,12 +120,12 @@ export async function readContents(store: ObjectStore, key: Buffer | null, manif
   if (manifest.key !== keyIdOf(key)) {
     // A writer of the store could put a plain backup in the place of an encrypted one.
     if (manifest.key === null)
-      throw new BackupProblem(`backup ${id} is not encrypted: leave out --key-file if you trust it`);
+      throw new BackupProblem(`backup ${id} is not encrypted: omit --key-file if you trust this backup`);
     throw new BackupProblem(
-      `backup ${id} is encrypted${key === null ? '' : ' with another key'}: --key-file names the file with its key`,
+      `backup ${id} is encrypted${key === null ? '' : ' with a different key'}: specify its key file with --key-file`,
     );
   }
   const contents = JSON.parse(`${gunzipSync(await readBlob(store, key, manifest.contents))}`);
-  if (contents.id !== id) throw new Damage(`${manifestName(id)} names the contents of another backup`);
+  if (contents.id !== id) throw new Damage(`${manifestName(id)} refers to the contents of another backup`);
   return 'definitions' in contents ? fromFormat1(contents) : contents;
 }

@@ -98,8 +98,8 @@ export class Damage extends BackupProblem {}
 export function checkPiece(bytes: Buffer | null, [object, , length, sha256]: Piece): Buffer {
   const name = `${objectsFolder}/${object}`;
   if (bytes === null) throw new Damage(`${name} is missing`);
-  if (bytes.length < length) throw new Damage(`${name} is too short`);
-  if (hashOf([bytes.subarray(0, length)]) !== sha256) throw new Damage(`${name} has changed`);
+  if (bytes.length < length) throw new Damage(`${name} is truncated`);
+  if (hashOf([bytes.subarray(0, length)]) !== sha256) throw new Damage(`${name} does not match its checksum`);
   return bytes.subarray(0, length);
 }
 

@@ -68,7 +68,7 @@ export function findLimitingPolicy(
         if (
           limitOf(policy.definition[key]) < Math.min(neededBy(filled.get(row.uid)!, key, now), ...earlier.map(limitOf))
         )
-          return `policy '${policy.name}' would give ${describeQueue(row)} a ${key} that can remove the restored messages`;
+          return `policy '${policy.name}' would set ${key} on ${describeQueue(row)}, which could remove the restored messages`;
       }
   }
   return null;

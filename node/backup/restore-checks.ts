@@ -17,12 +17,12 @@ export interface CheckedJob extends StreamsJob {
 
 export const fullRestoreRuns = () =>
   new BackupProblem(
-    `a full restore into this cluster has not ended, and would bring the messages again: run its command again first. To give it up, ${givingUp}`,
+    `a full restore into this cluster is unfinished and would restore these messages a second time: run that restore command again first. To abandon the full restore, ${givingUp}`,
   );
 
 const notEmpty = (occupied: string) =>
   new BackupProblem(
-    `${occupied} has messages, or is being restored, and a full restore needs a cluster without any: restore into a new cluster, or a part with --vhost, --topic or --queue`,
+    `${occupied} has messages or is being restored, and a full restore requires an empty cluster: restore into a new cluster, or restore part of the backup with --vhost, --topic or --queue`,
   );
 
 /** A full restore and that of a part each set a mark, and then look for the other's. So at least one of them gives way. */
@@ -50,21 +50,21 @@ export async function checkEmpty(
   const { occupied, consumed, restored, cluster_id: own } = await target.describe();
   if (occupied !== null)
     throw restored === id
-      ? new BackupProblem(`this cluster has got all of this backup already, and ${occupied} has messages`)
+      ? new BackupProblem(`this backup has already been fully restored into this cluster, and ${occupied} has messages`)
       : notEmpty(occupied);
   const sign = [
-    own === cluster && 'this is the cluster that the backup is of',
-    restored === id && 'this cluster has got all of this backup already',
+    own === cluster && 'the backup was taken from this cluster',
+    restored === id && 'this backup has already been fully restored into this cluster',
     consumed !== null && `${consumed} has a consumer`,
   ].find(Boolean);
   if (sign && !isForced)
     throw new BackupProblem(
-      `${sign}. A full restore would bring old messages, users and passwords back: check --http, or add --force`,
+      `${sign}. A full restore would bring back old messages, users and passwords: check --http, or add --force`,
     );
   const misnumbered = findMisnumbered(choice.early, here);
   if (misnumbered !== null)
     throw new BackupProblem(
-      `vhost '${misnumbered}' has an account number that means another vhost in the backup, so SQS URLs would reach the wrong queues: delete it first`,
+      `vhost '${misnumbered}' has an account number that belongs to a different vhost in the backup, so SQS URLs would point to the wrong queues: delete the vhost first`,
     );
   checkSettings(findDifferent(choice.early, here, false), 'delete it first');
   return null;
@@ -73,7 +73,7 @@ export async function checkEmpty(
 function checkSettings(different: string | null, way: string): void {
   if (different !== null)
     throw new BackupProblem(
-      `${different} exists with other settings than in the backup, which could drop messages: ${way}`,
+      `${different} already exists with settings that differ from the backup, which could drop messages: ${way}`,
     );
 }
 
@@ -86,10 +86,10 @@ export async function checkTargets(
 ): Promise<boolean> {
   const [{ target, id }, { streams, queues, delayed, early }] = [job, choice];
   const kind = wish.topic === undefined ? 'queue' : 'topic';
-  const way = isVhost(wish) ? 'delete it first' : `restore under another name with --as, or delete the ${kind} first`;
+  const way = isVhost(wish) ? 'delete it first' : `restore under a different name with --as, or delete the ${kind} first`;
   if (!isVhost(wish) && rowsOf(here, 'vhost').length === 0)
     throw new BackupProblem(
-      `this cluster has no vhost '${wish.vhost}': add it first, or restore all of it with --vhost alone`,
+      `this cluster has no vhost '${wish.vhost}': create the vhost first, or restore the entire vhost by using only --vhost`,
     );
   const filled: SavedQueue[] = [...streams, ...queues];
   const targets = filled.length > 0 ? filled : rowsOf(early, 'queue').slice(0, 1).map(emptyQueue);
@@ -100,10 +100,10 @@ export async function checkTargets(
     if (rival !== null) throw rivalRestore(saved, rival);
     const what = describe(stream ? 'stream' : 'queue', saved);
     if (state !== 'absent' && stream !== (saved.topic !== undefined))
-      throw new BackupProblem(`${what} exists, and is of another kind: ${way}`);
+      throw new BackupProblem(`${what} already exists, but the backup contains a ${stream ? 'queue' : 'stream'} with that name: ${way}`);
     if (state === 'taken')
       throw new BackupProblem(
-        `${what} ${stream ? 'has had records' : 'has messages'}, and a restore needs an empty one: ${way}`,
+        `${what} ${stream ? 'has already been written to' : 'has messages'}, and a restore requires an empty ${stream ? 'stream' : 'queue'}: ${way}`,
       );
     if (state === 'restoring' || state === 'open') begun++;
     if (state === 'open' || (state === 'restoring' && !stream && position === countOf(saved.messages))) complete++;
@@ -119,7 +119,7 @@ export async function checkTargets(
     isVhost(wish) && rowsOf(here, 'vhost').length > 0 ? await target.describe(wish.vhost) : {};
   if (occupied !== null)
     throw new BackupProblem(
-      `${occupied} has messages, and the restore of a vhost needs one without any: delete the vhost first, or restore parts with --topic or --queue`,
+      `${occupied} has messages, and a vhost restore requires an empty vhost: delete the vhost first, or restore individual topics or queues with --topic or --queue`,
     );
   const joinsTopic = wish.queue !== undefined && rowsOf(early, 'topic').some(({ partition }) => partition !== null);
   checkSettings(findDifferent(early, here, joinsTopic), way);

@@ -33,14 +33,14 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
   await inParallel(streams, stepsAtOnce, async (stream) => {
     if ((await stepAt(job, stream, look)).has_readers && stream.next > 0 && !job.isForced)
       throw new BackupProblem(
-        `${describe('stream', stream)} has readers, which would not get their places: stop them, pause its shovels and pushes, and run the command again`,
+        `${describe('stream', stream)} has readers, whose offsets would not be restored: stop the readers, pause the shovels and pushes that read the stream, and run the command again`,
       );
     const claimed = await target.step(nameOf(id, stream), { kind: 'claim', backup: job.backup, run: job.run });
     if (claimed.rival !== null) throw rivalRestore(stream, claimed.rival);
     if (claimed.state === 'restoring') states.set(stream, claimed);
     else if (claimed.state !== 'open')
       throw new BackupProblem(
-        `${describe('stream', stream)} has got other records: stop its publishers, delete it, and run the command again`,
+        `${describe('stream', stream)} has received records that are not from the backup: stop its publishers, delete the stream, and run the command again`,
       );
   });
   const begun = streams.filter((stream) => states.has(stream));
@@ -62,7 +62,7 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
     for (let state = 'restoring'; state !== 'open';) {
       ({ state } = await target.step(nameOf(id, stream), { kind: 'open', first, next, lastTime, last }));
       if (state !== 'open' && state !== 'restoring')
-        throw new BackupProblem(`${describe('stream', stream)} was deleted meanwhile: run the command again`);
+        throw new BackupProblem(`${describe('stream', stream)} was deleted during the restore: run the command again`);
     }
   });
 }
@@ -84,7 +84,7 @@ export async function checkGroups(
     const name = (await target.subscriptions(vhost, group)).find((topic) => topics.has(topic));
     if (name !== undefined)
       throw new BackupProblem(
-        `consumer group '${group}' reads ${describe('topic', { vhost, name })}, and could skip the restored records: stop its consumers, and run the command again. One that died counts until its session is over, 45 seconds for most clients`,
+        `consumer group '${group}' is reading ${describe('topic', { vhost, name })} and could skip the restored records: stop its consumers, and run the command again. A crashed consumer stays in the group until its session times out (45 seconds for most clients)`,
       );
   });
 }
@@ -111,10 +111,10 @@ async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], 
     if (!losesRecords(stream, age, job.now())) continue;
     const way =
       maxAge === null
-        ? 'To keep them, restore a backup of it with --max-age 30d or --max-age forever'
-        : 'The age of --max-age is too short for them or for another partition, or a policy limits them';
+        ? 'To keep the records, restore the topic with --max-age 30d or --max-age forever'
+        : 'Either --max-age is too short for these records or for another partition, or a policy limits their age';
     const topic = describe('topic', { vhost: stream.vhost, name: stream.topic });
-    const warning = `${topic} will remove records at once, because they are older than its limit. ${way}`;
+    const warning = `${topic} will remove records immediately, because they are older than its retention limit. ${way}`;
     if (!told.has(warning)) reporter.note(warning);
     told.add(warning);
   }

@@ -68,7 +68,7 @@ export async function restore(given: Omit<RestoreJob, 'read' | 'id' | 'backup'>)
   const choice = choose(contents, wish, here);
   const limiting = given.isForced ? null : findLimitingPolicy(contents.metadata, choice, wish, here, given.now());
   if (limiting !== null) {
-    const rename = wish === null || isVhost(wish) ? '' : 'choose a name that it does not match with --as, ';
+    const rename = wish === null || isVhost(wish) ? '' : 'use --as to choose a name that the policy does not match, ';
     throw new BackupProblem(`${limiting}: change the policy, ${rename}or add --force`);
   }
   const isRepeated = wish === null ? await restoreAll(job, choice, here) : await restorePart(job, choice, wish, here);
@@ -107,7 +107,7 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   const filled = new Set(choice.queues.map(({ uid }) => uid));
   const expires = (row: QueueRow) => filled.has(row.uid) && 'x-expires' in (row.configured ?? row.arguments);
   const expiring = rowsOf(choice.early, 'queue').filter(expires).length;
-  if (expiring > 0) job.reporter.note(`queues with messages that expire unless their clients come soon: ${expiring}`);
+  if (expiring > 0) job.reporter.note(`restored queues that will expire with their messages unless clients use them soon: ${expiring}`);
   return false;
 }
 
@@ -146,7 +146,7 @@ async function withKnownUsers(
   const lacking = rowsOf(choice.early, 'permission').filter(({ user }) => !granted.has(user));
   if (lacking.length > 0)
     reporter.note(
-      `these users had permissions in vhost '${vhost}', and get none from this restore: ${lacking.map(({ user }) => user).join(', ')}`,
+      `these users had permissions in vhost '${vhost}', but this restore does not restore their permissions: ${lacking.map(({ user }) => user).join(', ')}`,
     );
   return {
     ...choice,
@@ -170,8 +170,8 @@ function inUidOrder(rows: readonly MetadataRow[], here: readonly MetadataRow[]):
 async function withoutOwnUser({ target, reporter }: RestoreJob, rows: readonly MetadataRow[]): Promise<MetadataRow[]> {
   const user = await target.user();
   if (rowsOf(rows, 'user').some(({ name }) => name === user))
-    reporter.note(`user '${user}' keeps the password and the tags that it has in this cluster`);
-  else reporter.note(`user '${user}' is not in the backup, and stays: delete it if the old cluster had done so`);
+    reporter.note(`user '${user}' keeps its current password and tags in this cluster`);
+  else reporter.note(`user '${user}' is not in the backup and is kept: delete the user if it had been deleted from the old cluster`);
   return rows.map((row) =>
     row.kind === 'user' && row.name === user ? { kind: 'user', name: user, accessKeys: row.accessKeys } : row,
   );
@@ -182,7 +182,7 @@ async function checkPieces({ store, contents, reporter }: RestoreJob, choice: Ch
   if (problems.length === 0) return;
   const more = problems.length > shownProblemsMax ? `; and ${problems.length - shownProblemsMax} more` : '';
   throw new BackupProblem(
-    `backup ${contents.id} is damaged, and nothing was changed: ${problems.slice(0, shownProblemsMax).join('; ')}${more}. Choose another backup with --backup, or sound parts with --topic or --queue`,
+    `backup ${contents.id} is damaged, and nothing was changed: ${problems.slice(0, shownProblemsMax).join('; ')}${more}. Choose another backup with --backup, or restore undamaged parts with --topic or --queue`,
   );
 }
 
@@ -236,11 +236,11 @@ async function fillQueue(job: RestoreJob, queue: SavedQueue): Promise<void> {
   if (rival !== null) throw rivalRestore(queue, rival);
   if (state === 'taken' && queue.messages.length > 0)
     throw new BackupProblem(
-      `${describeQueue(queue)} has got other messages, and a restore needs an empty one: stop its publishers and empty it, or restore under another name with --as`,
+      `${describeQueue(queue)} has received messages that are not from the backup, and a restore requires an empty queue: stop its publishers and purge the queue, or restore under a different name with --as`,
     );
   if (held < position && !queue.name.startsWith('amq.'))
     reporter.note(
-      `${describeQueue(queue)} got ${position} of these messages before, and has ${held} now. To get them all again, delete the queue first`,
+      `${describeQueue(queue)} already received ${position} of these messages in an earlier restore, and now has ${held}. To restore all of them again, delete the queue first`,
     );
   await loadMessages(job, nameOf(id, queue), queue.messages, position);
   await restorePublishers(job, queue);

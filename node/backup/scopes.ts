@@ -71,8 +71,8 @@ export function rowsIn(all: readonly MetadataRow[], scope: Scope): MetadataRow[]
 export function guess(all: readonly MetadataRow[], { vhost, topic, queue }: Scope): string | null {
   const namesOf = (kind: 'queue' | 'topic') =>
     rowsOf(all, kind).flatMap((row) => (row.vhost === vhost ? row.name : []));
-  if (topic !== undefined && namesOf('queue').includes(topic)) return '--queue takes a queue or a partition';
-  if (queue !== undefined && namesOf('topic').includes(queue)) return '--topic takes a topic';
+  if (topic !== undefined && namesOf('queue').includes(topic)) return 'use --queue for a queue or a partition';
+  if (queue !== undefined && namesOf('topic').includes(queue)) return 'use --topic for a topic';
   const name = topic ?? queue;
   const known =
     name === undefined ? rowsOf(all, 'vhost').map((row) => row.name) : namesOf(topic === undefined ? 'queue' : 'topic');

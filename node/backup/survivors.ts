@@ -33,9 +33,9 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   const [first] = all as [Survivor];
   for (const { name, cluster } of all) {
     if (cluster.rescued_logs === null)
-      throw new BackupProblem(`${name} does not run with cluster.rescue: one address is enough for a living cluster`);
+      throw new BackupProblem(`${name} is not running with cluster.rescue: to back up a working cluster, specify only one address`);
     if (cluster.cluster_id !== first.cluster.cluster_id)
-      throw new BackupProblem(`${name} and ${first.name} are of different clusters: back up each alone`);
+      throw new BackupProblem(`${name} and ${first.name} belong to different clusters: back up each cluster separately`);
   }
   const newest = holdersOf(all, metadataGroup)[0] ?? first;
   const cluster = { ...newest.cluster, encrypted: all.some((one) => one.cluster.encrypted) };
@@ -43,7 +43,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
 }
 
 const notGiven = ({ name }: Survivor): string =>
-  `${name} has not given its copy: keep that node, and run the command again`;
+  `${name} did not provide its replica: keep that node, and run the command again`;
 
 class JoinedSource implements Source {
   readonly #all: readonly Survivor[];
@@ -69,12 +69,12 @@ class JoinedSource implements Source {
     this.#scope = scope;
     for (const map of [this.#cuts, this.#chosen, this.#doubtful]) map.clear();
     for (const one of this.#all) {
-      for (const group of one.cluster.damaged) this.#doubtful.set(group, `the copy on ${one.name} is damaged`);
+      for (const group of one.cluster.damaged) this.#doubtful.set(group, `the replica on ${one.name} is damaged`);
       try {
         this.#cuts.set(one, await one.source.cut(scope));
       } catch (error) {
         if (this.#cuts.size === 0 && one === this.#all.at(-1)) throw error;
-        this.#reporter.note(`${one.name} cannot give its groups: ${(error as Error).message}`);
+        this.#reporter.note(`cannot read the Raft groups of ${one.name}: ${(error as Error).message}`);
       }
     }
     const holders = [...holdersOf(this.#all, metadataGroup), ...this.#all];
@@ -150,32 +150,32 @@ class JoinedSource implements Source {
 
   async doubts(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]> {
     const ofMetadata = this.#doubtful.get(metadataGroup);
-    const doubts = ofMetadata === undefined ? [] : [`the metadata may lack its latest changes, because ${ofMetadata}`];
+    const doubts = ofMetadata === undefined ? [] : [`the metadata may be missing its latest changes, because ${ofMetadata}`];
     const queuesIn = Map.groupBy(rowsOf(rows, 'queue'), ({ group }) => group);
     for (const group of this.#newest.cluster.groups) {
       const [chosen, why, queues = []] = [this.#chosen.get(group), this.#doubtful.get(group), queuesIn.get(group)];
       if (chosen === undefined) {
-        doubts.push(...queues.map((row) => `no node has a copy of ${describeQueue(row)}`));
-        doubts.push(`no node has group ${group}, with any offsets, delayed messages and dead letters that it kept`);
+        doubts.push(...queues.map((row) => `no node has a replica of ${describeQueue(row)}`));
+        doubts.push(`no node has Raft group ${group}, so any offsets, delayed messages and dead letters that it stored are missing`);
         continue;
       }
-      for (const what of why === undefined ? [] : [`group ${group}`, ...queues.map(describeQueue)])
-        doubts.push(`${what} may lack its latest changes, because ${why}`);
+      for (const what of why === undefined ? [] : [`Raft group ${group}`, ...queues.map(describeQueue)])
+        doubts.push(`${what} may be missing its latest changes, because ${why}`);
       const known = new Set(rowsOf(await this.#rowsOf(chosen), 'queue').map(({ uid }) => uid));
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
-          doubts.push(`${describeQueue(row)} is younger than the latest copy of its shard, and may lack its messages`);
+          doubts.push(`${describeQueue(row)} is newer than the latest replica of its shard, so its messages may be missing`);
     }
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
         doubts.push(
-          `no node has the offset of ${describe(row.component, row)}: if it reads a stream at the other broker, set its x-stream-offset before you resume it`,
+          `no node has the offset of ${describe(row.component, row)}: if it reads a stream on the remote broker, set its x-stream-offset before you resume it`,
         );
     for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `dead letters and delayed messages that were routed by the older bindings of ${one.name} may be missing: ${count}. A backup of that node alone has them in the queues that it knows`,
+          `dead letters and delayed messages that were routed by the older bindings of ${one.name} may be missing: ${count}. A backup of only that node contains them, in the queues that exist on that node`,
         );
     }
     return doubts;

@@ -60,7 +60,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   const lacking = pieces.find((piece) => !isStored(piece));
   if (lacking !== undefined)
     throw new BackupProblem(
-      `${objectsFolder}/${lacking[0]} has gone from ${store.location} meanwhile: run the command again`,
+      `${objectsFolder}/${lacking[0]} was removed from ${store.location} during the backup: run the command again`,
     );
   const manifest: Manifest = {
     id,
@@ -86,7 +86,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   if (isShared && (await store.get(manifestName(base.id!))) === null) {
     await store.delete(manifestName(id));
     throw new BackupProblem(
-      `backup ${base.id}, whose records this one shares, was removed meanwhile: run the command again`,
+      `backup ${base.id}, which shares records with the new backup, was removed during the backup: run the command again`,
     );
   }
   return { manifest, missing };
@@ -142,7 +142,7 @@ async function copyCluster(job: BackupJob, base: Base): Promise<Contents> {
       return await copyCut(job, await source.cut(scope), base, stored);
     } catch (error) {
       if (!(error instanceof CutEnded) || cuts === cutsMax) throw error;
-      reporter.note(`the backup starts over: ${error.message}`);
+      reporter.note(`restarting the backup: ${error.message}`);
       await source.release();
     }
 }
@@ -154,7 +154,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const rows = scope === null ? found : rowsIn(found, scope);
   if (scope !== null && rows.length === 0)
     throw new BackupProblem(
-      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? (isVhost(scope) ? 'check its name' : 'check its name, and that it is durable')}`,
+      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? (isVhost(scope) ? 'check the name' : 'check the name, and that it is durable')}`,
     );
   const reader = new CutReader(source, writer);
   const parts = [...cut.shards, ...cut.streams];
@@ -168,11 +168,11 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
   for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
     missing.push(
-      `only backup ${base.id} has ${describeQueue(row)}: restore it from there, unless it was deleted since`,
+      `only backup ${base.id} contains ${describeQueue(row)}: restore it from that backup, unless it has since been deleted`,
     );
   for (const row of queueRows)
-    if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not ended`);
-  if (cluster.restoring) missing.push('a full restore into the cluster had not ended');
+    if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not finished`);
+  if (cluster.restoring) missing.push('a full restore into the cluster had not finished');
   const streams = await copyStreams(job, reader, queueRows, { base, stored, missing });
   const queues = queueRows
     .filter(({ topic }) => topic === undefined)
@@ -219,20 +219,20 @@ async function copyStreams(
     const named = { uid, vhost, name, topic: row.topic!, ...reader.contentsOf(uid) };
     if (cut === undefined) {
       // The stream's group has not heard of it yet. But other groups may keep messages for it.
-      if (isOfRescue && reader.hasRead(group)) missing.push(`no node has a copy of ${what}`);
+      if (isOfRescue && reader.hasRead(group)) missing.push(`no node has a replica of ${what}`);
       return void streams.push({ ...named, ...emptyStream });
     }
-    if (cut.isRestoring) return void missing.push(`${what} is being restored, and its records are left out`);
+    if (cut.isRestoring) return void missing.push(`${what} is being restored, so its records are not in the backup`);
     const earlier = base.records.get(uid) ?? [];
     const spare = isOfRescue && !isFull ? earlier : [];
     const { records, lost } = await copyStream(source, writer, cut, { runs: stored.getOrInsert(uid, []), spare });
     const { first, next, lastTime, last, aborted, readers } = cut;
-    for (const span of lost) missing.push(`no node has the records ${span.first} to ${span.end - 1} of ${what}`);
+    for (const span of lost) missing.push(`no node has records ${span.first} to ${span.end - 1} of ${what}`);
     if (isOfRescue) missing.push(...undecidedOf(cut, what));
     const savedEnd = earlier.at(-1)?.end ?? 0;
     if (isOfRescue && savedEnd > next)
       missing.push(
-        `${what} ends before offset ${next}, and in backup ${base.id} before ${savedEnd}: restore it from there`,
+        `${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: restore it from that backup`,
       );
     streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };
@@ -245,5 +245,5 @@ function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
   const open = aborted.filter(([, , last]) => last === next).length;
   return open === 0
     ? []
-    : [`open transactions in ${what} are left out, though their commits may be confirmed: ${open}`];
+    : [`open transactions in ${what} are not in the backup, although their commits may have been confirmed: ${open}`];
 }

@@ -29,11 +29,11 @@ export const look = { kind: 'look' } as const;
 const batchRowsMax = 500;
 const batchCharactersMax = 256 * 1024;
 
-export const runIsOver = () => new BackupProblem('another command has ended this restore, or has given it up');
+export const runIsOver = () => new BackupProblem('another command has ended this restore, or has abandoned it');
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
-    `another restore into ${describeQueue(saved)} has not ended: continue it with --backup ${backup}, and delete the ${saved.topic === undefined ? 'queue' : 'stream'} first if you want to start over`,
+    `another restore into ${describeQueue(saved)} is unfinished: continue it with --backup ${backup}, and delete the ${saved.topic === undefined ? 'queue' : 'stream'} first if you want to start over`,
   );
 
 export function seriesOf(id: string, source: number | string): number {
@@ -69,7 +69,7 @@ export async function stepAt(job: TargetJob, saved: SavedQueue, step: StreamStep
   if (job.run !== undefined && found.run !== job.run && (await job.target.running())?.began !== job.run)
     throw runIsOver();
   if (found.state === 'absent')
-    throw new BackupProblem(`${describeQueue(saved)} was deleted meanwhile: run the command again`);
+    throw new BackupProblem(`${describeQueue(saved)} was deleted during the restore: run the command again`);
   return found;
 }
 

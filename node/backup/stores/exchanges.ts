@@ -129,7 +129,7 @@ function dispatch(
         onProgress();
         const needed = Math.max(filled + chunk.length, Number(head.header('content-length')) || 0);
         const bytesMax = head.status < 300 ? objectBytesMax : errorBytesMax;
-        if (needed > bytesMax) return reject(new Error(`the answer has more than ${bytesMax} bytes`));
+        if (needed > bytesMax) return reject(new Error(`the response is larger than ${bytesMax} bytes`));
         if (needed > body.length) {
           const smaller = body;
           body = Buffer.allocUnsafe(Math.min(bytesMax, Math.max(needed, 2 * filled)));

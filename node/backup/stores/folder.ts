@@ -9,10 +9,10 @@ import { type ByteRange, type ObjectStore, objectBytesMax, type StoredObject, St
 
 /** By a pattern of the system's error codes. */
 const advice: readonly (readonly [RegExp, string])[] = [
-  [/ENOSPC|EDQUOT/, 'the disk or the quota is full. Free some space, or choose another folder'],
-  [/EACCES|EPERM/, 'this user has no permission. Run the command as the owner of the folder, or choose another folder'],
-  [/ENOTDIR|EEXIST/, 'a file is in the place of a folder. Move the file, or choose another folder'],
-  [/EROFS/, 'the disk is mounted read-only. Mount it for writing, or choose another folder'],
+  [/ENOSPC|EDQUOT/, 'the disk or the quota is full. Free some space, or choose another directory'],
+  [/EACCES|EPERM/, 'permission denied. Run the command as the owner of the directory, or choose another directory'],
+  [/ENOTDIR|EEXIST/, 'a file exists where a directory is expected. Move the file, or choose another directory'],
+  [/EROFS/, 'the disk is mounted read-only. Mount it read-write, or choose another directory'],
 ];
 
 export function openFolder(location: string, signal: AbortSignal): ObjectStore {
@@ -26,7 +26,7 @@ export function openFolder(location: string, signal: AbortSignal): ObjectStore {
     } catch (error) {
       signal.throwIfAborted();
       const { code = '', message } = error as NodeJS.ErrnoException;
-      const reason = advice.find(([codes]) => codes.test(code))?.[1] ?? `${message}. Check the folder and its disk`;
+      const reason = advice.find(([codes]) => codes.test(code))?.[1] ?? `${message}. Check the directory and its disk`;
       throw new StoreError(`cannot ${verb} ${join(location, name)}: ${reason}`, { cause: error });
     }
   }
@@ -94,7 +94,7 @@ function skipBytes(pieces: readonly Uint8Array[], bytes: number): Uint8Array[] {
 
 async function readRange(file: FileHandle, range: ByteRange | undefined): Promise<Buffer> {
   const { size } = await file.stat();
-  if (size > objectBytesMax) throw new Error(`the file has more than ${objectBytesMax} bytes, unlike any object`);
+  if (size > objectBytesMax) throw new Error(`the file exceeds the maximum object size of ${objectBytesMax} bytes`);
   const { start, length } = range ?? { start: 0, length: size };
   const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, size - start)));
   let filled = 0;

@@ -12,13 +12,13 @@ export function openStore(location: string, options: StoreOptions): ObjectStore 
   const admit = (name: string): string => {
     options.signal.throwIfAborted();
     if (isPlainPath(name)) return name;
-    throw new StoreError(`'${printable(name)}' is no valid name of an object in ${location}. Use another backup`);
+    throw new StoreError(`'${printable(name)}' is not a valid object name in ${location}. Use another backup`);
   };
   return {
     location,
     async put(name, pieces, sha256) {
       if (bytesOf(pieces) > objectBytesMax)
-        throw new StoreError(`cannot write ${name} in ${location}: an object has at most ${objectBytesMax} bytes`);
+        throw new StoreError(`cannot write ${name} in ${location}: the object exceeds the maximum size of ${objectBytesMax} bytes`);
       return store.put(admit(name), pieces, sha256);
     },
     get: async (name, range) => store.get(admit(name), range),
@@ -34,5 +34,5 @@ function chooseStore(location: string, options: StoreOptions): ObjectStore {
   const scheme = /^[a-z][a-z0-9+.-]+:\/+/i.exec(location)?.[0];
   if (scheme === undefined && location !== '') return openFolder(location, options.signal);
   const problem = scheme === undefined ? 'the location is empty' : `locations with ${scheme} are not supported`;
-  throw new StoreError(`${problem}. Name a folder, or s3://BUCKET/PREFIX`);
+  throw new StoreError(`${problem}. Specify a directory or s3://BUCKET/PREFIX`);
 }

@@ -18,7 +18,7 @@ export function readProxy({ protocol }: URL, environment: NodeJS.ProcessEnv): Ht
   const value = environment[variable]!.trim();
   const url = value.includes('://') ? value : `http://${value}`;
   if (!/^https?:\/\/[^/?#]+\/?$/i.test(url) || !URL.canParse(url))
-    throw new StoreError(`${variable} is invalid. Write http://HOST:PORT, or http://USER:PASSWORD@HOST:PORT`);
+    throw new StoreError(`${variable} is invalid. Use the form http://HOST:PORT or http://USER:PASSWORD@HOST:PORT`);
   return { variable, url, exceptions: environment.no_proxy || environment.NO_PROXY || '' };
 }
 

@@ -11,7 +11,7 @@ const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>',
 
 export function isStored({ status, header }: Answer): boolean {
   // A web server at a wrong endpoint may answer 200 to anything.
-  if (status < 300 && header('etag') === '') throw new Error('the answer has no ETag, so it is not from S3');
+  if (status < 300 && header('etag') === '') throw new Error('the response has no ETag, so it is not from S3');
   return status < 300;
 }
 
@@ -21,20 +21,20 @@ export function readObject({ status, header, body }: Answer, range: ByteRange | 
   const { start, length } = range ?? { start: 0, length: body.length };
   if (status === 200) {
     if (header('content-length') + header('transfer-encoding') === '')
-      throw new Error('the answer has no length, so it may be incomplete');
+      throw new Error('the response has no Content-Length, so it may be incomplete');
     // A server may ignore the range. The copy frees the rest of the object.
     return range === undefined ? body : Buffer.from(body.subarray(start, start + length));
   }
   const [, first, size] = /^bytes (\d+)-\d+\/(\d+)$/.exec(header('content-range')) ?? [];
   const bytes = Math.min(range?.length ?? Number.POSITIVE_INFINITY, Number(size) - start);
   if (Number(first) === start && body.length >= bytes) return body.subarray(0, bytes);
-  throw new Error('the answer has other bytes than the requested ones');
+  throw new Error('the response does not contain the requested byte range');
 }
 
 /** Reads an answer to ListObjectsV2. `next`: the parameter that asks for the next page, or null after the last one. */
 export function readPage({ body }: Answer, prefix: string, folder: string) {
   const xml = body.toString();
-  if (!/<\/ListBucketResult>\s*$/.test(xml)) throw new Error('the answer is no complete list of objects');
+  if (!/<\/ListBucketResult>\s*$/.test(xml)) throw new Error('the response is not a complete list of objects');
   const objects: StoredObject[] = [];
   let key = '';
   for (const entry of xml.split('<Contents>').slice(1)) {
@@ -42,7 +42,7 @@ export function readPage({ body }: Answer, prefix: string, folder: string) {
     const bytes = Number.parseInt(elementOf(entry, 'Size'), 10);
     const modified = Date.parse(elementOf(entry, 'LastModified'));
     if (!key.startsWith(`${prefix}${folder}/`) || Number.isNaN(bytes + modified))
-      throw new Error('the list has an invalid entry');
+      throw new Error('the object list has an invalid entry');
     // Consoles show an empty object whose key ends in a slash as a folder.
     if (!key.endsWith('/')) objects.push({ name: key.slice(prefix.length), bytes, modified });
   }
@@ -62,7 +62,7 @@ export const isTransient = (answer: Answer): boolean =>
 
 export function describeError(answer: Answer): string {
   const message = elementOf(`${answer.body}`, 'Message').replace(/\.$/, '');
-  return `the server answered ${`${answer.status} ${codeOf(answer)}`.trim()}${message && ` (${message})`}`;
+  return `the server returned ${`${answer.status} ${codeOf(answer)}`.trim()}${message && ` (${message})`}`;
 }
 
 /** Says what the user can do about an error that retries do not fix. */
