@@ -124,7 +124,7 @@ export class AmqpSource {
       if (!chunk.equals(heartbeatFrame)) this.#wake();
     });
     socket.on('error', (error) => this.#fail(error));
-    socket.on('close', () => this.#fail(new Error('the connection ended')));
+    socket.on('close', () => this.#fail(new Error('the AMQP connection closed unexpectedly')));
     this.#heartbeat = setInterval(() => socket.write(heartbeatFrame), address.timeoutMilliseconds / 4);
   }
 
@@ -134,7 +134,7 @@ export class AmqpSource {
     const { serverProperties } = await this.#next('connection.start');
     if (targetId !== undefined && serverProperties.cluster_id === targetId)
       throw new Error(
-        `${host}:${port} is a node of the cluster to fill: --from-amqp must name the other broker's address for AMQP`,
+        `${host}:${port} is a node of the target cluster: --from-amqp must be the AMQP address of the source broker`,
       );
     const tune = await this.#ask(login(name, user, password), 'connection.tune');
     const frameMax = tune.frameMax === 0 ? frameBytesMax : Math.min(tune.frameMax, frameBytesMax);
@@ -245,7 +245,7 @@ export class AmqpSource {
   async #until(isReached: () => boolean): Promise<void> {
     const { host, port, timeoutMilliseconds } = this.#address;
     const silence = setTimeout(
-      () => this.#fail(new Error(`no AMQP answer from ${host}:${port} for ${timeoutMilliseconds / 1000} seconds`)),
+      () => this.#fail(new Error(`no AMQP response from ${host}:${port} for ${timeoutMilliseconds / 1000} seconds`)),
       timeoutMilliseconds,
     );
     try {
@@ -290,7 +290,7 @@ export class AmqpSource {
 
   #add({ tag, payload, propertiesStart, bodyStart, bodyBytes }: Received): void {
     if (!this.#isChannelOpen || this.#error !== null) return;
-    if (bodyBytes > bodyBytesMax) return this.#fail(new Error(`the broker sent a message of ${bodyBytes} bytes`));
+    if (bodyBytes > bodyBytesMax) return this.#fail(new Error(`the broker sent a message that is too large (${bodyBytes} bytes)`));
     if (--this.#owed === 0) this.#cancel();
     const [key, properties] = [payload.subarray(0, propertiesStart), payload.subarray(propertiesStart, bodyStart)];
     this.#deliveries.push({ tag, key, properties, body: [payload.subarray(bodyStart)], bodyBytes });

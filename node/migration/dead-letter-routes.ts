@@ -84,20 +84,20 @@ export class DeadLetterRoutes {
     const { name, type } = exchange;
     if (name === '') return null;
     const own = here.#exchanges.get(name);
-    if (own === undefined) return 'this cluster lacks it';
-    if (own.type !== type) return `its type is '${own.type}' here, and '${type}' there`;
+    if (own === undefined) return 'it does not exist on Warren';
+    if (own.type !== type) return `its type is '${own.type}' on Warren, but '${type}' on the source broker`;
     const lesser = lesserKindOf(exchange, own);
     if (lesser !== null) return lesser;
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
-      return `alternate-exchange is ${shownSetting(ownAlternate)} here, and '${alternate}' there. Its policy is ${shownSetting(own.policy || undefined)} here`;
+      return `alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but '${alternate}' on the source broker. Its policy on Warren is ${shownSetting(own.policy || undefined)}`;
     // Exclusive queues are not migrated, and an MQTT client that has moved changes its own subscriptions.
     const bindings = (this.#bindings.get(name) ?? []).filter(
       (one) => !bindsSession(one) && (one.destination_type !== 'queue' || !this.queues.get(one.destination)?.exclusive),
     );
     const owns = { bindings: here.#bindings.get(name) ?? [] };
     const [missing] = missingDefinitions({ bindings }, owns, undefined).bindings as readonly BindingRow[];
-    return missing === undefined ? null : `this cluster lacks its binding to '${missing.destination}'`;
+    return missing === undefined ? null : `its binding to '${missing.destination}' does not exist on Warren`;
   }
 
   #alternateOf({ arguments: declared, policy }: ExchangeRow): string | undefined {

@@ -95,13 +95,13 @@ export function differentDefinitions(
       if (section === 'queues' ? isSessionQueue(item.name) : section === 'bindings' && bindsSession(item)) return [];
       const own = known.get(nameOf(section, item));
       const name = names[section]!.map((field) => `${field} ${shown(item[field])}`).join(', ');
-      if (own === undefined) return limitsNothing(item) ? [] : [`${section}, ${name}: this cluster lacks it`];
+      if (own === undefined) return limitsNothing(item) ? [] : [`${section}, ${name}: missing on Warren`];
       // Hashes of different algorithms say nothing about the passwords.
       const hasOwnPassword = item.name === login || item.hashing_algorithm !== own.hashing_algorithm;
       const different = fields
         .filter((field) => field !== 'password_hash' || !hasOwnPassword)
         .filter((field) => !isDeepStrictEqual(contentOf(item, field), contentOf(own, field)));
-      return different.length === 0 ? [] : [`${section}, ${name}: this cluster has other ${different.join(', ')}`];
+      return different.length === 0 ? [] : [`${section}, ${name}: differs on Warren in ${different.join(', ')}`];
     });
   });
 }
@@ -118,13 +118,13 @@ export function migrationNotesOf(there: Definitions, here: Definitions, vhost: s
   const vhosts = itemsOf(wanted, 'vhosts').filter((item) => known.has(nameOf('vhosts', item)));
   return [
     ...hashing.map((one) => ({
-      what: `exchange '${one.name}' in '${one.vhost}' sends most keys to other queues in Warren`,
-      step: 'To keep the order of each key, start its publishers in Warren only after the moved messages are consumed.',
+      what: `exchange '${one.name}' in '${one.vhost}' routes most keys to different queues in Warren than in RabbitMQ`,
+      step: 'To preserve the message order for each key, start its publishers in Warren only after the moved messages are consumed.',
     })),
     ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(notesOfBridge),
     ...differentDefinitions({ vhosts }, here, vhost, '').map((what) => ({
       what,
-      step: 'Change it in Warren now, or Warren rejects clients that declare a queue without a type.',
+      step: 'Change the default queue type in Warren now, or Warren will reject clients that declare a queue without a type.',
     })),
   ];
 }
@@ -141,8 +141,8 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   else if (isRemote(bridge))
     add(
-      'has a host in a URI, so its copy in Warren is paused',
-      'If a URI names the old broker, change it in the copy. When its clients move, resume the copy and delete the original.',
+      'has a URI that specifies a host, so its copy in Warren is paused',
+      'If a URI points to the old broker, change that URI in the copy. When the clients move to Warren, resume the copy and delete the original.',
     );
   else
     add(
@@ -156,7 +156,7 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
     add(
-      `may have a queue amq.gen-… at '${value['src-exchange']}', which is imported and has no consumer in Warren`,
+      `may have a queue amq.gen-… bound to '${value['src-exchange']}', which is imported and has no consumer in Warren`,
       'Delete that queue after the migration.',
     );
   return notes;
@@ -175,9 +175,9 @@ export function whyPaused(bridge: Item): string | null {
   const { component, name, vhost = '/', value } = bridge;
   const what = `${component} '${name}'${vhost === '/' ? '' : ` in vhost '${vhost}'`} stays paused`;
   if (Object(value).paused === true) return null;
-  if (isCounting(bridge)) return `${what}, because its src-delete-after would count from the beginning`;
+  if (isCounting(bridge)) return `${what}, because its src-delete-after count would restart from zero`;
   return isRemote(bridge)
-    ? `${what}, because it connects to another broker: resume it only if the old cluster does not run it any more`
+    ? `${what}, because it connects to another broker: resume it only if the old cluster no longer runs it`
     : null;
 }
 

@@ -47,12 +47,12 @@ const queueRules: readonly (Note & { readonly selects: (queue: QueueRow) => bool
   {
     selects: (queue) => queue.type === 'classic' && has(queue, 'max-priority'),
     what: 'In these priority queues, a requeued message returns to its original position within its priority, and not to the front',
-    step: 'Check consumers that reject a message and expect it back at once.',
+    step: 'Check consumers that reject a message and expect it to be redelivered immediately.',
   },
   {
     selects: (queue) => !isMqttSession(queue) && queue.type !== 'stream' && (dropsBursts(queue) || hasExpiry(queue)),
     what: 'These queues have a TTL, an expiry or a length limit, and the migration moves messages in bursts and restarts their time to live',
-    step: 'If these queues must drop nothing, lift the limits on both brokers during the migration.',
+    step: 'If these queues must not drop messages, remove the limits on both brokers during the migration.',
   },
   {
     selects: ({ type }) => type === 'stream',
@@ -70,8 +70,8 @@ export function differencesOf(definitions: Definitions): Note[] {
   const delaying = rowsOf<QueueRow>(definitions, 'exchanges').filter(({ type }) => type === 'x-delayed-message');
   if (delaying.length > 0)
     notes.push({
-      what: `Delayed messages move only when they are due. Exchanges that hold such messages: ${named(delaying.map(labelOf))}`,
-      step: 'Keep RabbitMQ and the migration running until the last one is due. In a cluster, add --from-nodes.',
+      what: `Delayed messages move only when they are due. Exchanges with delayed messages: ${named(delaying.map(labelOf))}`,
+      step: 'Keep RabbitMQ and the migration running until the last delayed message is due. For a RabbitMQ cluster, add --from-nodes.',
     });
   return notes;
 }
@@ -86,8 +86,8 @@ const missingPlugins: Readonly<Record<string, string>> = {
   rabbitmq_recent_history_exchange: 'Use a stream, or retained MQTT messages.',
   rabbitmq_sharding: 'Use a topic with partitions, or an x-modulus-hash exchange with your own queues.',
   rabbitmq_stream: "Read and write streams with AMQP, HTTP or Kafka clients in place of RabbitMQ's stream clients.",
-  rabbitmq_tracing: 'Use OpenTelemetry trace headers, or bind a further queue.',
-  rabbitmq_trust_store: "Name the certificates' authority in tls.ca.file.",
+  rabbitmq_tracing: 'Use OpenTelemetry trace headers, or bind an additional queue.',
+  rabbitmq_trust_store: 'Add the certificate authority that issued the certificates to tls.ca.file.',
 };
 /** Warren has these plugins' features, or does not need them. */
 const coveredPlugins =

@@ -64,7 +64,7 @@ async function open(
     send: (packet) => void socket.write(generate(packet, { protocolVersion })),
     async next() {
       const timer = setTimeout(
-        () => fail(new Error('the MQTT port did not answer in time')),
+        () => fail(new Error('the MQTT port did not respond in time')),
         address.timeoutMilliseconds,
       );
       const { value } = await packets.next().finally(() => clearTimeout(timer));

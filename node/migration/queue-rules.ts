@@ -91,7 +91,7 @@ const lesserKinds: Readonly<Record<string, (queue: QueueRow) => boolean>> = {
 /** Describes a kind that a queue or exchange has only in this cluster, and by which consumers could miss messages; or returns null. */
 export function lesserKindOf(there: QueueRow, here: QueueRow): string | null {
   const [kind] = Object.entries(lesserKinds).find(([, is]) => is(here) && !is(there)) ?? [];
-  return kind === undefined ? null : `only here it is ${kind}`;
+  return kind === undefined ? null : `it is ${kind} on Warren, unlike on the source broker`;
 }
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
@@ -107,10 +107,10 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLette
   for (const setting of droppingSettings) {
     const [own, other] = [limitOf(here, setting), limitOf(there, setting)];
     if (own < other && !(isLengthSafe && lengthSettings.includes(setting)))
-      return `${setting} is ${own} here, and ${Number.isFinite(other) ? other : 'not set'} there`;
+      return `${setting} is ${own} on Warren, but ${Number.isFinite(other) ? other : 'not set'} on the source broker`;
   }
   const age = valuesOf(here, 'max-age').find((own) => !valuesOf(there, 'max-age').includes(own));
-  if (here.type === 'stream' && age !== undefined) return `max-age is '${age}' here, but not there`;
+  if (here.type === 'stream' && age !== undefined) return `max-age is '${age}' on Warren, but not on the source broker`;
   const canOverflow = !isLengthSafe && lengthSettings.some((setting) => Number.isFinite(limitOf(here, setting)));
   const isAtLeastOnce = hasDeadLetters(there) && textOf(there, 'dead-letter-strategy') === 'at-least-once';
   const mustBeEqual = {
@@ -123,7 +123,7 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLette
   for (const [setting, counts] of Object.entries(mustBeEqual)) {
     const usual = setting === 'overflow' ? 'drop-head' : undefined;
     const [own, other] = [here, there].map((queue) => textOf(queue, setting) ?? usual);
-    if (counts && own !== other) return `${setting} is ${shownSetting(own)} here, and ${shownSetting(other)} there`;
+    if (counts && own !== other) return `${setting} is ${shownSetting(own)} on Warren, but ${shownSetting(other)} on the source broker`;
   }
   return null;
 }
@@ -145,11 +145,11 @@ export const needsRequests = (queue: QueueRow): boolean => queue.type === 'quoru
 
 /** Returns why no message may be taken from the queue now, or null. */
 export function obstacleOf(queue: QueueRow, consumers: number): string | null {
-  if (consumers > 0) return 'it has consumers there: its messages move when the last one has gone';
+  if (consumers > 0) return 'the queue has consumers on the source broker: its messages will move after the last consumer stops';
   // A cancelled consumer may still return older messages. A quorum queue counts it as a consumer until then, and the list has late numbers for that type.
   if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0)
-    return 'a client there holds older messages: these move when it has settled them';
-  return isPolicyKnown(queue) ? null : 'the management API does not show its policy';
+    return 'a client of the source broker has older unacked messages: the remaining messages will move after the client settles them';
+  return isPolicyKnown(queue) ? null : 'the management API does not report the policy of the queue';
 }
 
 /** Returns how many failures the migration may cause for one message. The rest of the limit is for failures that the message had before. */
