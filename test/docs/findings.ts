@@ -128,14 +128,14 @@ function ofStreams(): (Condition | null)[] {
 
 function ofBridges(): (Condition | null)[] {
   const statuses = [
-    { state: 'down', hint: 'start the target, or correct its address' },
+    { state: 'down', hint: 'start the target, or correct the URL' },
     { state: 'blocked', hint: 'give its user the permission to read the queue' },
     { state: 'running', failedInRow: 25, lastAnswer: { at: 0 }, skipped: 300, skippedAt: 0 },
     {
       component: 'shovel',
       name: 'archive',
       state: 'blocked',
-      hint: 'give the user that permission',
+      hint: 'grant the user that permission',
       skipped: 300,
       skippedAt: 0,
     },

@@ -69,11 +69,11 @@ test.runIf(isLong)('what compaction has removed between two backups does not ret
 
 test.each([
   [
-    'has changed',
+    'does not match its checksum',
     (path: string) =>
       writeFileSync(path, readFileSync(path).fill(0, 5_000_000, 5_000_001).fill(1, 5_000_001, 5_000_002)),
   ],
-  ['is too short', (path: string) => writeFileSync(path, readFileSync(path).subarray(0, 5_000_000))],
+  ['is truncated', (path: string) => writeFileSync(path, readFileSync(path).subarray(0, 5_000_000))],
   ['is missing', (path: string) => rmSync(path)],
 ])('an object that %s is named before anything changes', async (problem, damage) => {
   const folder = newFolder();
@@ -94,8 +94,8 @@ test('an encrypted backup shows no message, and needs its key', async () => {
   await succeed(site, `backup ${folder} --key-file ${keys}/right`);
   for (const path of objectsIn(folder)) expect(readFileSync(path).includes(' '.repeat(20))).toBe(false);
   const restore = `restore ${folder} --queue orders --as secret`;
-  expect((await warren(site, restore)).errors).toContain('is encrypted: --key-file');
-  expect((await warren(site, `${restore} --key-file ${keys}/wrong`)).errors).toContain('with another key');
+  expect((await warren(site, restore)).errors).toContain('is encrypted: specify its key file with --key-file');
+  expect((await warren(site, `${restore} --key-file ${keys}/wrong`)).errors).toContain('with a different key');
   await succeed(site, `${restore} --key-file ${keys}/right`);
   expect(await bodiesOf('secret')).toEqual(numbers(0, 100));
 });

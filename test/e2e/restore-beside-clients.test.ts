@@ -249,13 +249,13 @@ test('a policy that would remove restored messages stops the restore, also that 
   await publish(old.amqp, 'jobs', numbers(0, 20));
   await succeed(old, `backup ${folder} --queue jobs`);
   expect((await warren(old, `restore ${folder} --queue jobs --as jobs-old`)).errors).toContain(
-    "policy 'brief' would give",
+    "policy 'brief' would set",
   );
   await succeed(old, `backup ${folder}`);
   await callApi(fresh, 'PUT', 'operator-policies/%2F/short', { pattern: '^jobs', definition: { 'max-length': 10 } });
   for (const flags of ['', ' --vhost /', ' --queue jobs'])
     expect((await warren(fresh, `restore ${folder}${flags}`)).errors).toContain(
-      "policy 'short' would give queue 'jobs' a max-length",
+      "policy 'short' would set max-length on queue 'jobs'",
     );
   await callApi(fresh, 'DELETE', 'operator-policies/%2F/short');
   await succeed(fresh, `restore ${folder}`);
@@ -323,7 +323,7 @@ test('a policy stops a restore only if its limit is below what was saved', async
   await succeed(site, `restore ${folder} --queue jobs --as jobs-old`);
   await sleep(1_000);
   expect((await warren(site, `restore ${folder} --topic log --as log-old`)).errors).toContain(
-    'a max-age that can remove',
+    "max-age on stream 'log-old', which could remove",
   );
 });
 

@@ -158,7 +158,7 @@ describe.skipIf(!existsSync(server) && isRabbitMissing())('with RabbitMQ', () =>
       const { name, source, target } = await openEnds('returned');
       await source.publish(['kept']);
       await defineShovel(name, from, { 'dest-exchange': 'amq.direct' });
-      await expectReason(name, /no queue/);
+      await expectReason(name, /cannot route the next message/);
       await target.channel.bindQueue(name, 'amq.direct', name);
       await expectTexts(await target.consume(), ['kept']);
     });
@@ -171,7 +171,7 @@ describe.skipIf(!existsSync(server) && isRabbitMissing())('with RabbitMQ', () =>
       );
       await source.publish(numbers(10));
       await defineShovel(name, from);
-      await expectReason(name, /full|refuse/);
+      await expectReason(name, /full|rejected/);
       const messages = await target.consume();
       await expect.poll(() => textsOf(messages).sort()).toEqual(numbers(10));
     });

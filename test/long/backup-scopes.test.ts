@@ -171,7 +171,7 @@ test.each([
   const line = `restore ${folder} --vhost shop`;
   expect(await warren(site, line)).toMatchObject({
     code: 1,
-    errors: expect.stringMatching(/has (messages|had records)/),
+    errors: expect.stringMatching(/has (messages|already been written to)/),
   });
   await callApi(site, 'DELETE', 'vhosts/shop');
   await callApi(site, 'DELETE', 'users/clerk');

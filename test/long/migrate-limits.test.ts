@@ -33,7 +33,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context
       .expect(out)
       .toMatch(
-        /'operated'.*max-length is 5 here, and not set there. Policies on Warren: 'short'; on the source broker: none/,
+        /'operated'.*max-length is 5 on Warren, but not set on the source broker. Policies on Warren: 'short'; on the source broker: none/,
       );
 
     for (const at of [rabbit(), http])
@@ -67,7 +67,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { code, out } = await migrate(...shortTimeout, '--skip-unsupported').ended;
     for (const name of [...names, 'letters']) context.expect([name, await countThere(name)]).toEqual([name, 5]);
     for (const name of names)
-      context.expect(out).toMatch(new RegExp(`not migrated: '${name}'.* only here it is ${name}`));
+      context.expect(out).toMatch(new RegExp(`not migrated: '${name}'.* it is ${name} on Warren, unlike on the source broker`));
     context.expect(code).toBe(1);
 
     for (const name of names) await channel.deleteQueue(name);
@@ -84,7 +84,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await put(http, 'own', '^work', 0, { 'max-length': 1 });
     await fill('work', {}, []);
     await fill('wait', {}, numbers(3));
-    const out = context.expect.stringMatching(/'wait'.*dead letters if they reach 'work'.*max-length is 1 here/);
+    const out = context.expect.stringMatching(/'wait'.*dead letters if they reach 'work'.*max-length is 1 on Warren/);
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     context.expect(await countThere('wait')).toBe(3);
 
@@ -107,7 +107,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await askApi(http, 'PUT', 'vhosts/alternate', {});
     await put(http, 'own', 5, { 'max-length': 9 });
     await fill('wait', { deadLetterExchange: 'dead' }, numbers(3));
-    const out = context.expect.stringMatching(/'wait'.*exchange 'dead'.*alternate-exchange is not set here.*'own'/);
+    const out = context.expect.stringMatching(/'wait'.*exchange 'dead'.*alternate-exchange is not set on Warren.*'own'/);
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     context.expect(await countThere('wait')).toBe(3);
   });

@@ -98,7 +98,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       .toMatchObject({ code: 0 });
     await fill('jobs', {}, ['late']);
     const flags = ['--vhost', 'circle', '--once', '--from-amqp', new URL(urlHere).host, ...shortTimeout];
-    const out = context.expect.stringContaining('is a node of the cluster to fill');
+    const out = context.expect.stringContaining('is a node of the target cluster');
     context.expect(await startMigrate(rabbit(), http, flags).ended).toMatchObject({ code: 1, out });
     context.expect([await countThere('jobs'), await textsHere('jobs')]).toEqual([1, numbers(7)]);
   });
@@ -157,7 +157,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('orders', {}, []);
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
     const out = context.expect.stringContaining(
-      "not migrated: 'orders' in 'silent': cannot count the messages: no AMQP answer",
+      "not migrated: 'orders' in 'silent': cannot count the messages: no AMQP response",
     );
     const ended = await migrate(...shortTimeout).ended;
     context.expect(ended, ended.errors).toMatchObject({ code: 1, out });
@@ -219,8 +219,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       "'held' in 'left': 1 message: unacknowledged",
       "'own' in 'left': the queue is exclusive",
       "'large' in 'left': 1 message: Warren rejected",
-      "'single' in 'left': 2 messages: it has consumers there",
-      "'short' in 'left': 2 messages: it has consumers there",
+      "'single' in 'left': 2 messages: the queue has consumers on the source broker",
+      "'short' in 'left': 2 messages: the queue has consumers on the source broker",
     ])
       context.expect(out).toContain(`not migrated: ${line}`);
     context.expect([await textsHere('large'), await countThere('large')]).toEqual([['a'], 1]);
@@ -243,7 +243,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect(out).toContain("not migrated: stream 'log' in 'streams': 3 records");
       context
         .expect(out)
-        .toContain("not migrated: policies, vhost 'streams', name 'short': this cluster has other definition");
+        .toContain("not migrated: policies, vhost 'streams', name 'short': differs on Warren in definition");
     }
   });
 
@@ -295,7 +295,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       await channel.consume(queue, () => {}, { consumerTag: queue });
     }
     const out = context.expect.stringContaining(
-      "not migrated: 'classic' in 'order': 9 messages: it has consumers there",
+      "not migrated: 'classic' in 'order': 9 messages: the queue has consumers on the source broker",
     );
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     for (const [queue] of kinds) {
@@ -322,7 +322,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(async () => ![0, 4_000].includes(await countThere('jobs')), 60_000);
     await channel.prefetch(1);
     await channel.consume('jobs', () => {});
-    const out = context.expect.stringMatching(/not migrated: 'jobs'.*: 3,\d{3} messages: it has consumers there/);
+    const out = context.expect.stringMatching(/not migrated: 'jobs'.*: 3,\d{3} messages: the queue has consumers on the source broker/);
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
@@ -446,7 +446,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.prefetch(1);
     await channel.consume('jobs', () => {});
     const command = migrate('--timeout', '120');
-    await until(() => command.out().includes('it has consumers there'), 60_000);
+    await until(() => command.out().includes('the queue has consumers on the source broker'), 60_000);
     await channel.deleteQueue('jobs');
     const errors = context.expect.stringContaining(
       "migration incomplete: non-empty queues that expired or were deleted on the source broker: 'jobs'",
@@ -512,7 +512,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(() => command.out().includes('2 messages moved'));
     channel.ackAll();
     const out = context.expect.stringContaining(
-      "not migrated: policies, vhost 'undone', name 'short': this cluster lacks it",
+      "not migrated: policies, vhost 'undone', name 'short': missing on Warren",
     );
     context.expect(await command.ended).toMatchObject({ code: 1, out });
     context.expect((await askApi(http, 'GET', 'policies/undone/short')).status).toBe(404);
@@ -569,8 +569,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const command = startMigrate(there, here, ['--vhost', 'warned', '--statistics-age', '600']);
     context.onTestFinished(() => void command.kill('SIGKILL'));
     await until(() => command.out().includes('messages moved'), 60_000);
-    await context.expect.poll(command.errors).toMatch(/'spread' in 'warned' sends most keys to other queues in Warren/);
-    await context.expect.poll(command.errors).toMatch(/'warned': this cluster has other default_queue_type/);
+    await context.expect.poll(command.errors).toMatch(/'spread' in 'warned' routes most keys to different queues in Warren/);
+    await context.expect.poll(command.errors).toMatch(/'warned': differs on Warren in default_queue_type/);
   });
 
   // Every migration compares all users, so no other runs beside this one.

@@ -165,13 +165,13 @@ test('a backup names the queues and streams of which a rescued node has no copy'
   const { code, errors } = await runLine(`backup ${folder} --http ${old.http}`, {});
   expect(code).toBe(1);
   expect(await runLine(`restore ${folder} --http ${fresh.http}`, {})).toMatchObject({ code: 0 });
-  const lost = names.filter((name) => errors.includes(`no node has a copy of queue '${name}'`));
+  const lost = names.filter((name) => errors.includes(`no node has a replica of queue '${name}'`));
   expect(lost.length).toBeGreaterThan(0);
   expect(lost.length).toBeLessThan(names.length);
   for (const name of names) {
     expect((await drain(fresh.amqp, name)).map(String)).toEqual(lost.includes(name) ? [] : [name]);
     const records = await fresh.kafka.admin().fetchTopicOffsets(`${name}-log`);
-    expect(records[0]!.high).toBe(errors.includes(`no node has a copy of stream '${name}-log'`) ? '0' : '1');
+    expect(records[0]!.high).toBe(errors.includes(`no node has a replica of stream '${name}-log'`) ? '0' : '1');
   }
 });
 
@@ -269,7 +269,7 @@ test('a backup names what it takes from an older copy because the latest one is 
   await expect.poll(async () => (await askApi(latest.http, 'PUT', 'backups/x')).status).toBe(200);
   expect(await warren(latest, `backup ${newFolder()} --survivors ${stale.http} --patience 5`)).toMatchObject({
     code: 1,
-    errors: expect.stringContaining("stream 'events' may lack its latest changes"),
+    errors: expect.stringContaining("stream 'events' may be missing its latest changes"),
   });
 });
 
@@ -357,10 +357,10 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
   await expect.poll(hasReady, { timeout: 40_000 }).toBe(false);
   const folder = newFolder();
   const { errors } = await warren(old, `backup ${folder}`);
-  expect(errors).toMatch(/open transactions in stream 'ledger-\d+' are left out/);
-  const kept = names.filter((n) => !errors.includes(`a copy of queue 'wait${n}'`));
+  expect(errors).toMatch(/open transactions in stream 'ledger-\d+' are not in the backup/);
+  const kept = names.filter((n) => !errors.includes(`a replica of queue 'wait${n}'`));
   expect(kept).not.toEqual([]);
-  expect(errors).toContain("no node has a copy of stream 'log");
+  expect(errors).toContain("no node has a replica of stream 'log");
   await succeed(fresh, `restore ${folder}`);
   for (const n of names)
     expect(await valuesOf(fresh, `log${n}`, `new${n}`, kept.length)).toEqual(kept.map(() => 'letter'));
@@ -430,7 +430,7 @@ test('a backup is not whole if it takes an older copy because the latest one is 
   const way = await startHttpProxy(latest.http, (url) => (url.includes('/cuts') ? { status: 400 } : 'pass'));
   expect(await warren(stale, `backup ${newFolder()} --survivors ${way.http}`)).toMatchObject({
     code: 1,
-    errors: expect.stringMatching(/stream 'events' may lack its latest changes, because .* has not given its copy/),
+    errors: expect.stringMatching(/stream 'events' may be missing its latest changes, because .* did not provide its replica/),
   });
 });
 
@@ -468,8 +468,8 @@ test('a backup names what an earlier backup has beyond the survivor', async () =
   for (const line of [`backup ${folder}`, `backup ${folder} --full`]) {
     const { code, errors } = await warren(stale, line);
     expect(code).toBe(1);
-    expect(errors).toContain(`stream 'events' ends before offset 1, and in backup ${id} before 2`);
-    for (const what of ["stream 'young'", "queue 'orders'"]) expect(errors).toContain(`only backup ${id} has ${what}`);
+    expect(errors).toContain(`stream 'events' ends before offset 1, but in backup ${id} it ends before offset 2`);
+    for (const what of ["stream 'young'", "queue 'orders'"]) expect(errors).toContain(`only backup ${id} contains ${what}`);
   }
 });
 
@@ -494,7 +494,7 @@ test('a backup names the queues that are younger than the only copy of their sha
   await old.rescue(stale, latest);
   const [folder, fresh] = [newFolder(), await start({ nodes: 1 })];
   const { errors } = await warren(latest, `backup ${folder} --survivors ${stale.http}`);
-  expect(errors).toContain('is younger than');
+  expect(errors).toContain('is newer than');
   await succeed(fresh, `restore ${folder}`);
   for (const name of names)
     expect(`${await drain(fresh.amqp, name)}`).toBe(errors.includes(`queue '${name}'`) ? '' : name);

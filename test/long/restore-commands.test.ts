@@ -57,9 +57,9 @@ test('a restore refuses a target with messages, and a repeated one adds none', a
   const folder = newFolder();
   await succeed(site, `backup ${folder}`);
   const refusals = {
-    '': 'a full restore needs a cluster without any',
+    '': 'a full restore requires an empty cluster',
     ' --queue orders': 'has messages',
-    ' --topic events': 'has had records',
+    ' --topic events': 'has already been written to',
   };
   for (const [flags, reason] of Object.entries(refusals))
     expect(await warren(site, `restore ${folder}${flags}`)).toMatchObject({
@@ -70,11 +70,11 @@ test('a restore refuses a target with messages, and a repeated one adds none', a
     expect(await succeed(site, `restore ${folder} --queue orders --as again`)).toMatchObject({ repeated });
   expect(await bodiesOf('again')).toEqual(numbers(0, 100));
   expect((await warren(site, `restore ${folder} --queue orders --as again`)).errors).toContain(
-    'got 100 of these messages before, and has 0 now',
+    'already received 100 of these messages in an earlier restore, and now has 0',
   );
   await succeed(site, 'topics create six --partitions 6');
   expect((await warren(site, `restore ${folder} --topic events --as six`)).errors).toContain(
-    "topic 'six' exists with other settings",
+    "topic 'six' already exists with settings that differ",
   );
 });
 
@@ -85,7 +85,7 @@ test('a full restore into the cluster of its backup needs --force, and each one 
   await publish(own.amqp, 'orders', numbers(0, 10));
   await succeed(own, `backup ${folder}`);
   await drain(own.amqp, 'orders');
-  expect((await warren(own, `restore ${folder}`)).errors).toContain('this is the cluster that the backup is of');
+  expect((await warren(own, `restore ${folder}`)).errors).toContain('the backup was taken from this cluster');
   for (let restores = 0; restores < 2; restores++) {
     await succeed(own, `restore ${folder} --force`);
     expect((await drain(own.amqp, 'orders')).map(String)).toEqual(numbers(0, 10));
@@ -163,7 +163,7 @@ test.each([
   });
   expect(await warren(way, `restore ${folder} --topic awaited`)).toMatchObject({
     code: 1,
-    errors: expect.stringContaining("consumer group 'early' reads topic 'awaited'"),
+    errors: expect.stringContaining("consumer group 'early' is reading topic 'awaited'"),
   });
   await member.ask(leaveGroup, 2, { groupId, memberId: (await joined)!.memberId, members: [] });
   await succeed(site, `restore ${folder} --topic awaited`);
@@ -328,7 +328,7 @@ test.each([
   await succeed(site, `backup ${folder}`);
   await make({ ...saved, ...other });
   const line = `restore ${folder} --${kind} kept`;
-  expect((await warren(site, line)).errors).toContain(`${kind} 'kept' exists with other settings`);
+  expect((await warren(site, line)).errors).toContain(`${kind} 'kept' already exists with settings that differ`);
   await make(saved);
   await succeed(site, line);
   await expect.poll(async () => (await askApi(site.http, 'GET', `queues/%2F/${queue}`)).value.messages).toBe(1);
@@ -338,7 +338,7 @@ test('a full restore names an empty topic with other settings, and leaves no run
   const [folder, fresh] = [newFolder(), await startOwn()];
   await succeed(site, `backup ${folder}`);
   await askApi(fresh.http, 'PUT', 'topics/%2F/events', { partitions: 1 });
-  expect((await warren(fresh, `restore ${folder}`)).errors).toContain("topic 'events' exists with other settings");
+  expect((await warren(fresh, `restore ${folder}`)).errors).toContain("topic 'events' already exists with settings that differ");
   expect((await askApi(fresh.http, 'GET', 'restore/run')).value).toEqual({ running: null });
 });
 
@@ -450,7 +450,7 @@ test('a later backup does not take the place of one whose restore of a queue has
   const line = `restore ${folder} --queue halved`;
   expect((await warren(await breakingWay(), `${line} --patience 1`)).code).not.toBe(0);
   const early = await bodiesOf('halved');
-  expect((await warren(site, `backup ${folder}`)).errors).toContain("the restore of queue 'halved' had not ended");
+  expect((await warren(site, `backup ${folder}`)).errors).toContain("the restore of queue 'halved' had not finished");
   const later = (await succeed(site, `backup list ${folder}`)).at(-1).id;
   const rival = await warren(site, `${line} --backup ${later}`);
   expect(rival).toMatchObject({ code: 1, errors: expect.stringContaining(`--backup ${id}`) });
@@ -580,7 +580,7 @@ test('no command starts over after another one has ended the full restore', asyn
     return 'pass' as const;
   }, fresh);
   expect((await warren(lagging, `${line} --force`)).errors).toContain('another command has ended this restore');
-  expect((await warren(fresh, line)).errors).toContain('has got all of this backup already');
+  expect((await warren(fresh, line)).errors).toContain('this backup has already been fully restored');
   expect(await drain(fresh.amqp, 'once')).toEqual([]);
   await succeed(fresh, `${line} --force`);
   expect(`${await drain(fresh.amqp, 'once')}`).toBe('message');

@@ -125,7 +125,7 @@ test("the restore of a partition names a group that reads the partition's topic"
   await consumer.run({ eachMessage: async () => {} });
   const refused = await warren(site, `restore ${folder} --queue read-1`);
   await consumer.disconnect();
-  expect(refused).toMatchObject({ code: 1, errors: expect.stringContaining("group 'busy' reads topic 'read'") });
+  expect(refused).toMatchObject({ code: 1, errors: expect.stringContaining("group 'busy' is reading topic 'read'") });
 });
 
 test("a plain stream with the name of a partition's topic does not count as that topic", async () => {

@@ -124,7 +124,7 @@ it('a shovel that is held up says so in the command, the findings and the metric
     .poll(() => ask('POST', 'exchanges/%2F/amq.fanout/publish', { routing_key: 'k', payload: '', properties: {} }))
     .toEqual({ routed: true });
   await expect.poll(kinds).toEqual(['shovel-held-up']);
-  expect(await shovels(add)).toContain("but is not moving messages: exchange 'amq.direct' has no queue");
+  expect(await shovels(add)).toContain("but is not moving messages: exchange 'amq.direct' cannot route the next message");
   expect(await shovels('show copy')).toMatch(/^copy +exchange amq.fanout +exchange amq.direct +blocked +1 +0$/m);
   const metrics = await (
     await fetch(`${http()}/metrics`, { headers: { authorization: `Basic ${btoa('guest:guest')}` } })
@@ -244,7 +244,7 @@ describe.skipIf(hasNoBrowser)('the pages of pushes and shovels', () => {
     await page.getByLabel('Name of the destination').fill('old');
     await page.getByLabel('Further fields').fill('{"dest-predeclared": true}');
     await press('Add shovel');
-    const row = page.getByRole('row', { name: /archive.*Blocked.*no queue 'old'/ });
+    const row = page.getByRole('row', { name: /archive.*Blocked.*queue 'old' does not exist/ });
     await row.getByRole('link', { name: 'orders' }).click();
     await page.getByRole('heading', { name: '1 message to be shovelled' }).waitFor();
     await row.getByRole('link', { name: 'archive' }).click();
@@ -293,7 +293,7 @@ describe.skipIf(hasNoBrowser)('the pages of pushes and shovels', () => {
     await page.getByRole('alert').getByText('url must be a valid URL').waitFor();
     await page.getByLabel('Address').fill(`${urlOf(404)}?token=1`);
     await press('Add push');
-    const row = page.getByRole('row', { name: /resize.*Target down.*Correct the address.*status 404, .* ago/ });
+    const row = page.getByRole('row', { name: /resize.*Target down.*Correct the URL.*status 404, .* ago/ });
     await row.waitFor();
     await page.getByRole('heading', { name: '1 message to be pushed' }).waitFor();
     await row.getByRole('link').click();

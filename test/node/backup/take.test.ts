@@ -107,7 +107,7 @@ test.each([
       if (name.startsWith('backups/')) await pruneOf(store);
       await store.put(name, ...rest);
     };
-    await expect(backUp({ ...store, put }, 3_000)).rejects.toThrow('was removed meanwhile');
+    await expect(backUp({ ...store, put }, 3_000)).rejects.toThrow('was removed during the backup');
   } else {
     let third: Promise<unknown> | undefined;
     await pruneOf({ ...store, delete: (name) => (third ??= backUp(store, 3_000)).then(() => store.delete(name)) });

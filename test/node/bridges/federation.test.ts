@@ -141,7 +141,7 @@ describe('a federated queue', () => {
     await world.run(2_000);
     for (const n of [1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
     await world.run(2_000);
-    const idle = { state: 'blocked', delivered: 0, reason: expect.stringContaining('have a selector') };
+    const idle = { state: 'blocked', delivered: 0, reason: expect.stringContaining('use selectors') };
     expect([there.bodies, world.bridges[1]!.statuses()]).toMatchObject([['1'], [idle, idle]]);
     await plain.consume('far');
     await world.run(2_000);
@@ -161,7 +161,7 @@ describe('a federated queue', () => {
     await world.publish(['a']);
     await world.run(3_000);
     expect(world.state('q').ready).toBe(1);
-    expect(world.bridges[1]!.statuses()[0]!.reason).toContain("may not write to 'amq.default'");
+    expect(world.bridges[1]!.statuses()[0]!.reason).toContain("does not have permission to write to 'amq.default'");
   });
 });
 

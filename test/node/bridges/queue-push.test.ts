@@ -95,7 +95,7 @@ describe('a target that is down', () => {
     world.handler = () => answer(204);
     await world.until(() => world.depth === 0, 2_000);
     expect([world.texts.toSorted(), await world.drain('dead')]).toEqual([numbers(30).sort(), []]);
-    expect(world.logged).toEqual(['a push moves no messages', 'a push runs again']);
+    expect(world.logged).toEqual(['a push is not delivering messages', 'a push is running again']);
   });
 
   it('makes no dead letter when it comes and goes', async () => {

@@ -60,7 +60,7 @@ it.each(sources)("follows its user's permission, and ends with the user: %j", as
   await world.allow('^other$');
   await world.publish(['a']);
   await world.run(1_000);
-  expect([world.texts, world.status()?.reason]).toEqual([[], "its user 'ann' may not read 'q'"]);
+  expect([world.texts, world.status()?.reason]).toEqual([[], "user 'ann' does not have permission to read from 'q'"]);
   await world.allow('.*');
   await world.until(() => world.status()?.delivered === 1, 1_000);
   await world.change({ kind: 'deleteUser', uid: world.cluster.metadata.access.user('ann')!.uid });
@@ -68,7 +68,7 @@ it.each(sources)("follows its user's permission, and ends with the user: %j", as
   await world.allow('.*');
   await world.publish(['b']);
   await world.run(1_000);
-  expect([world.texts, world.status()?.reason]).toEqual([['a'], "its user 'ann' was deleted"]);
+  expect([world.texts, world.status()?.reason]).toEqual([['a'], "user 'ann' was deleted"]);
 });
 
 it.each(sources)('waits for a deleted queue, whose successor has other ids: %j', async (source) => {
@@ -78,7 +78,7 @@ it.each(sources)('waits for a deleted queue, whose successor has other ids: %j',
   await world.define();
   await client.ask((reply) => client.channel.deleteQueue('q', false, false, reply));
   await world.run(1_000);
-  expect(world.status()).toMatchObject({ state: 'blocked', reason: "there is no queue or stream 'q'" });
+  expect(world.status()).toMatchObject({ state: 'blocked', reason: "queue or stream 'q' does not exist" });
   await client.declare('q', { arguments: source });
   await world.publish(['b']);
   await world.run(1_000);

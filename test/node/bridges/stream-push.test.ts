@@ -50,10 +50,10 @@ it('counts no outage as a try', async () => {
 });
 
 it.each([
-  [undefined, /offset 0 has failed in all its tries \(status 500\)$/],
-  ['missing', /there is no such queue/],
-  ['full', /it is full/],
-  ['q', /it is a stream/],
+  [undefined, /offset 0 failed on every attempt \(status 500\)$/],
+  ['missing', /the queue does not exist/],
+  ['full', /the queue is full/],
+  ['q', /a stream cannot be used as the dead-letter queue/],
   ['forbidden', /refused for user 'ann'/],
 ])('stays at a record that the dead-letter queue %s does not take', async (queue, reason) => {
   const world = await PushWorld.start(stream);

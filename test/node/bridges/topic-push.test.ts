@@ -59,8 +59,8 @@ it.each([
 });
 
 it.each([
-  ['^other$', '.*', "may not read the exchange 't'"],
-  ['.*', '^other$', "may not write to the queue 'dead'"],
+  ['^other$', '.*', "does not have permission to read from exchange 't'"],
+  ['.*', '^other$', "does not have permission to write to queue 'dead'"],
 ])('waits while its user may read %s and write %s', async (read, write, reason) => {
   const { world, publish } = await start();
   await world.allow(read, write);

@@ -60,15 +60,15 @@ describe('dead letters', () => {
     [{}, null],
     [{ bindings: [binding('dead', 'next', 'exchange'), binding('dead', 'd')] }, null],
     [{ exchanges: [exchange('dead', { arguments: { 'alternate-exchange': 'spare' } })] }, null],
-    [{ exchanges: [] }, 'this cluster lacks it'],
-    [{ exchanges: [{ ...dead, type: 'topic' }] }, "its type is 'topic' here, and 'direct' there"],
-    [{ exchanges: [{ ...dead, durable: false }] }, 'only here it is not durable'],
-    [{ exchanges: [{ ...dead, auto_delete: true }] }, 'only here it is auto-delete'],
+    [{ exchanges: [] }, 'it does not exist on Warren'],
+    [{ exchanges: [{ ...dead, type: 'topic' }] }, "its type is 'topic' on Warren, but 'direct' on the source broker"],
+    [{ exchanges: [{ ...dead, durable: false }] }, 'it is not durable on Warren, unlike on the source broker'],
+    [{ exchanges: [{ ...dead, auto_delete: true }] }, 'it is auto-delete on Warren, unlike on the source broker'],
     [
       { exchanges: [exchange('dead')] },
-      "alternate-exchange is not set here, and 'spare' there. Its policy is not set here",
+      "alternate-exchange is not set on Warren, but 'spare' on the source broker. Its policy on Warren is not set",
     ],
-    [{ bindings: [] }, "this cluster lacks its binding to 'next'"],
+    [{ bindings: [] }, "its binding to 'next' does not exist on Warren"],
   ])('with %j here: %s', (changes, expected) => {
     expect(there.differenceOf(dead, new DeadLetterRoutes({ ...lists, ...changes }))).toBe(expected);
   });

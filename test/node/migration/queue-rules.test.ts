@@ -40,26 +40,26 @@ describe('a queue is stricter here', () => {
     [{ 'max-length': 5 }, { 'max-length': 5 }, null],
     [{ 'max-length': 5 }, {}, null],
     [{}, refusing, null],
-    [{ 'max-length': 9 }, { 'max-length': 5 }, 'max-length is 5 here, and 9 there'],
-    [{}, { 'max-length-bytes': 0 }, 'max-length-bytes is 0 here, and not set there'],
-    [{}, { ...refusing, 'message-ttl': 5 }, 'message-ttl is 5 here, and not set there'],
-    [{}, { expires: 5 }, 'expires is 5 here, and not set there'],
-    [refusing, { 'max-length': 5 }, "overflow is 'drop-head' here, and 'reject-publish' there"],
-    [letters, {}, "dead-letter-exchange is not set here, and 'x' there"],
-    [letters, { 'dead-letter-exchange': '' }, "dead-letter-exchange is '' here, and 'x' there"],
-    [letters, { ...letters, 'dead-letter-routing-key': 'k' }, "dead-letter-routing-key is 'k' here, and not set there"],
+    [{ 'max-length': 9 }, { 'max-length': 5 }, 'max-length is 5 on Warren, but 9 on the source broker'],
+    [{}, { 'max-length-bytes': 0 }, 'max-length-bytes is 0 on Warren, but not set on the source broker'],
+    [{}, { ...refusing, 'message-ttl': 5 }, 'message-ttl is 5 on Warren, but not set on the source broker'],
+    [{}, { expires: 5 }, 'expires is 5 on Warren, but not set on the source broker'],
+    [refusing, { 'max-length': 5 }, "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker"],
+    [letters, {}, "dead-letter-exchange is not set on Warren, but 'x' on the source broker"],
+    [letters, { 'dead-letter-exchange': '' }, "dead-letter-exchange is '' on Warren, but 'x' on the source broker"],
+    [letters, { ...letters, 'dead-letter-routing-key': 'k' }, "dead-letter-routing-key is 'k' on Warren, but not set on the source broker"],
     [letters, letters, null],
     [{ 'max-length': 5 }, { 'max-length': 5, overflow: 'drop-head' }, null],
     [safe, safe, null],
-    [safe, letters, "dead-letter-strategy is not set here, and 'at-least-once' there"],
-    [safe, { ...safe, overflow: 'drop-head' }, "overflow is 'drop-head' here, and 'reject-publish' there"],
+    [safe, letters, "dead-letter-strategy is not set on Warren, but 'at-least-once' on the source broker"],
+    [safe, { ...safe, overflow: 'drop-head' }, "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker"],
     [{}, letters, null],
   ])('with %j there and %j here: %s', (there, here, expected) => {
     expect(stricterSettingOf(withPolicy(there), withPolicy(here))).toBe(expected);
   });
 
   it.each([
-    ['quorum', 'max-length is 5 here, and not set there'],
+    ['quorum', 'max-length is 5 on Warren, but not set on the source broker'],
     ['classic', null],
   ])('where a policy that drops meets an argument that refuses, in a %s queue: %s', (type, expected) => {
     const there = { ...queue, type, arguments: { 'x-overflow': 'reject-publish' } };
@@ -69,12 +69,12 @@ describe('a queue is stricter here', () => {
 
   it.each([
     [refusing, refusing, null],
-    [{}, refusing, 'max-length is 5 here, and not set there'],
-    [{ 'max-length': 5 }, refusing, "overflow is 'reject-publish' here, and 'drop-head' there"],
+    [{}, refusing, 'max-length is 5 on Warren, but not set on the source broker'],
+    [{ 'max-length': 5 }, refusing, "overflow is 'reject-publish' on Warren, but 'drop-head' on the source broker"],
     [
       { ...refusing, overflow: 'reject-publish-dlx' },
       refusing,
-      "overflow is 'reject-publish' here, and 'reject-publish-dlx' there",
+      "overflow is 'reject-publish' on Warren, but 'reject-publish-dlx' on the source broker",
     ],
   ])('for dead letters, with %j there and %j here: %s', (there, here, expected) => {
     expect(stricterSettingOf(withPolicy(there), withPolicy(here), true)).toBe(expected);
@@ -82,11 +82,11 @@ describe('a queue is stricter here', () => {
 
   it('by the age of records, if it is a stream', () => {
     const [stream, aging] = [{ ...queue, type: 'stream' }, withPolicy({ 'max-age': '1s' })];
-    expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe("max-age is '1s' here, but not there");
+    expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe("max-age is '1s' on Warren, but not on the source broker");
     expect(stricterSettingOf(queue, aging)).toBeNull();
   });
 
   it('by an argument too', () => {
-    expect(stricterSettingOf(queue, { ...queue, arguments: { 'x-max-length': 1 } })).toContain('max-length is 1 here');
+    expect(stricterSettingOf(queue, { ...queue, arguments: { 'x-max-length': 1 } })).toContain('max-length is 1 on Warren');
   });
 });

@@ -46,7 +46,7 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     mistake: 'a record counts as a dead letter though no queue has taken it',
     file: streamPush,
     find: 'problem === null',
-    replace: "problem === null || problem === 'there is no such queue'",
+    replace: "problem === null || problem === 'the queue does not exist'",
   },
   {
     name: 'no-runner-after-an-election',

@@ -37,7 +37,7 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     name: 'shovel-awaits-a-lost-confirm',
     mistake: 'a shovel keeps a connection that has heartbeats and no confirms',
     file: publisher,
-    find: "this.#connection.fail('confirms nothing')",
+    find: "this.#connection.fail('is not confirming messages')",
     replace: '',
   },
   {

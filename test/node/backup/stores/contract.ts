@@ -69,7 +69,7 @@ export function testContract(openEmpty: (options?: Partial<StoreOptions>) => Obj
     expect(await store.get('empty')).toEqual(Buffer.alloc(0));
     expect(await store.get('empty', { start: 0, length: 5 })).toEqual(Buffer.alloc(0));
     expect((await store.get('largest'))!.equals(largest)).toBe(true);
-    expect(await failureOf(store.put('larger', [largest, Buffer.alloc(1)]))).toContain('at most 67108864 bytes');
+    expect(await failureOf(store.put('larger', [largest, Buffer.alloc(1)]))).toContain('maximum size of 67108864 bytes');
   });
 
   it('a range ends with its object', async () => {
@@ -128,7 +128,7 @@ export function testContract(openEmpty: (options?: Partial<StoreOptions>) => Obj
         () => store.list(name),
         () => store.delete(name),
       ])
-        expect(await failureOf(call())).toContain('is no valid name');
+        expect(await failureOf(call())).toContain('is not a valid object name');
   });
 
   it('an abort ends running and later calls with its reason', async () => {

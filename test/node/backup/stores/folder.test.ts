@@ -109,7 +109,7 @@ it('the temporary file of a killed process can be listed and deleted', async () 
 
 it('an error names a missing permission', () => {
   chmodSync(folder, 0o500);
-  expect(putElsewhere(':', 'if (process.getuid() === 0) process.setuid(65534)')).toContain('has no permission');
+  expect(putElsewhere(':', 'if (process.getuid() === 0) process.setuid(65534)')).toContain('permission denied. Run the command as the owner');
 });
 
 it('a file in the place of the folder is an error, not an empty store', async () => {
@@ -121,20 +121,20 @@ it('a file in the place of the folder is an error, not an empty store', async ()
     () => store.get('a'),
     () => store.list('b'),
   ])
-    expect(await failureOf(call())).toContain('a file is in the place of a folder');
+    expect(await failureOf(call())).toContain('a file exists where a directory is expected');
 });
 
 it('a get refuses a file that is larger than any object', async () => {
   writeFileSync(join(folder, 'a'), '');
   truncateSync(join(folder, 'a'), objectBytesMax + 1);
-  expect(await failureOf(open(folder).get('a'))).toContain('more than 67108864 bytes');
+  expect(await failureOf(open(folder).get('a'))).toContain('maximum object size of 67108864 bytes');
 });
 
 it.each(['gs://bucket', 'https://user:password@host/a', 's3:/bucket', 'file:///a', ''])(
   '%j is no folder',
   (location) => {
     expect(() => open(location)).toThrow(
-      /^(locations with \w+:\/+ are not supported|the location is empty)\. Name a folder/,
+      /^(locations with \w+:\/+ are not supported|the location is empty)\. Specify a directory/,
     );
   },
 );

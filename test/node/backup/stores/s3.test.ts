@@ -51,7 +51,7 @@ it.each([
   ['Create the bucket b', error(404, 'NoSuchBucket')],
   ["Set this machine's clock", error(403, 'RequestTimeTooSkewed')],
   ['(… and …). Renew the credentials', error(400, 'ExpiredToken', '<Message>the-token and the-secret.</Message>')],
-  ['answered 404. Check the endpoint', answer(404, '<html>no S3</html>')],
+  ['returned 404. Check the endpoint', answer(404, '<html>no S3</html>')],
 ])('a refusal is not retried, and says: %s', async (message, refusal) => {
   const { store, requests } = await openScripted([refusal], { retriesMax: 3 });
   expect(await failureOf(store.get('a'))).toContain(message);
@@ -89,7 +89,7 @@ it.each([
 it('a web server that answers 200 to everything passes for no store', async () => {
   const { store } = await openScripted([answer(200, '<html></html>')]);
   expect(await failureOf(store.put('a', []))).toContain('not from S3');
-  expect(await failureOf(store.list('a'))).toContain('no complete list');
+  expect(await failureOf(store.list('a'))).toContain('not a complete list');
 });
 
 it('an answer is bounded in size', async () => {
@@ -97,8 +97,8 @@ it('an answer is bounded in size', async () => {
     answer(200, 'x', { 'content-length': 2 ** 31 }),
     answer(500, 'x'.repeat(2 ** 21)),
   ]);
-  expect(await failureOf(store.get('a'))).toContain('more than 67108864 bytes');
-  expect(await failureOf(store.get('a'))).toContain('more than 1048576 bytes');
+  expect(await failureOf(store.get('a'))).toContain('larger than 67108864 bytes');
+  expect(await failureOf(store.get('a'))).toContain('larger than 1048576 bytes');
 });
 
 it('a list reads escapes of XML, skips the marks of folders, and continues after a page without keys', async () => {
@@ -117,9 +117,9 @@ it('a list reads escapes of XML, skips the marks of folders, and continues after
 });
 
 it.each([
-  ['repeats its token', continued('same'), 'has no end'],
-  ['repeats its page', entry('p/o/a') + continued('same'), 'has no end'],
-  ['continues without a token', continued(''), 'has no end'],
+  ['repeats its token', continued('same'), 'never ends'],
+  ['repeats its page', entry('p/o/a') + continued('same'), 'never ends'],
+  ['continues without a token', continued(''), 'never ends'],
   ['has a key of another folder', entry('p/other/a'), 'invalid entry'],
 ])('a list fails if it %s', async (_, inner, message) => {
   const { store } = await openScripted([page(inner)]);

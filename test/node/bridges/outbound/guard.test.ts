@@ -83,7 +83,7 @@ describe('the guard', () => {
     expect(await guard.admit(at('a.test'))).toEqual(['11.0.0.1']);
     names['a.test'] = ['127.0.0.1'];
     await expectVerdicts(guard, 'a.test', unlisted);
-    expect(await verdict(guard, 'b.test')).toBe('unreached: the name b.test is not known');
+    expect(await verdict(guard, 'b.test')).toBe('unreached: the host name b.test was not found');
   });
 
   it("never passes a port of the cluster, under any of a node's addresses", async () => {
@@ -109,7 +109,7 @@ describe('the guard', () => {
     const refusals = ['localhost:8080', '0', 'a.test'].map((host) => guardOf('public').refusal(at(host)));
     expect(refusals).toEqual([
       'localhost:8080 is a loopback address that is not allowed by bridges.allow: add localhost:8080 to that setting on every node',
-      '0.0.0.0:80 is an unspecified address, which is never allowed: use another address',
+      '0.0.0.0:80 is an unspecified address, which is never allowed: use a different address',
       null,
     ]);
     expect(guardOf('localhost:8080').refusal(at('localhost:8080'))).toBeNull();

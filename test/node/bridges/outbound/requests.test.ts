@@ -109,14 +109,14 @@ describe('a request', () => {
 });
 
 describe('an answer', () => {
-  const broken = 'the answer of PLACE is incomplete, or is not HTTP/1.1';
-  const long = 'the answer of PLACE is longer than bridges.answer.bytes.max';
+  const broken = 'the response from PLACE is incomplete or is not HTTP/1.1';
+  const long = 'the response from PLACE is larger than bridges.answer.bytes.max';
   it.each([
     ['another protocol', 'SSH-2.0-secret\r\n', broken],
     ['an upgrade', head('Connection: upgrade\r\nUpgrade: secret', 101), broken],
     ['status 101 alone', head('A: b', 101).repeat(100), broken],
-    ['a flood of interim answers', head('A: b', 103).repeat(100), 'PLACE sent more than 16 interim answers'],
-    ['long headers', head(`A: ${'b'.repeat(33_000)}`), 'the answer of PLACE has more than 32768 bytes of headers'],
+    ['a flood of interim answers', head('A: b', 103).repeat(100), 'PLACE sent more than 16 interim (1xx) responses'],
+    ['long headers', head(`A: ${'b'.repeat(33_000)}`), 'the response from PLACE has more than 32768 bytes of headers'],
     ['a flood of empty lines', '\r\n'.repeat(200_000), long],
     ['an endless extension of a chunk', `${head('Transfer-Encoding: chunked')}1;${'a'.repeat(400_000)}`, long],
   ])('with %s ends the connection', async (_, bytes, reason) => {
@@ -150,7 +150,7 @@ describe('an answer', () => {
     const cancels = Array.from({ length: 64 }, () => requests.post(usual, () => {}));
     await eventually(() => sockets.filter(({ bytesRead }) => bytesRead === full(1025).length).length).toBe(64);
     expect(await post()).toMatchObject({ status: 200 });
-    expect(await post()).toMatchObject({ reason: expect.stringContaining('too many long answers') });
+    expect(await post()).toMatchObject({ reason: expect.stringContaining('too many large responses') });
     cancels[0]!();
     expect(await post()).toMatchObject({ body: Buffer.alloc(1024, 'a') });
   });
@@ -176,8 +176,8 @@ describe('an answer', () => {
     await once(sockets[0]!, 'readable');
     vi.advanceTimersByTime(10_000);
     expect(await answers).toEqual([
-      { kind: 'unanswered', reason: `no complete answer from ${place} within 20 s` },
-      { kind: 'unreached', reason: expect.stringMatching(/^the lookup for slow.test:\d+ did not end within 20 s$/) },
+      { kind: 'unanswered', reason: `no complete response from ${place} within 20 s` },
+      { kind: 'unreached', reason: expect.stringMatching(/^the DNS lookup for slow.test:\d+ did not finish within 20 s$/) },
     ]);
     expect(openCount()).toBe(0);
   });
@@ -191,7 +191,7 @@ describe('a used connection', () => {
     );
     await post();
     expect(await post()).toMatchObject({ status: 200 });
-    expect(await post()).toEqual({ kind: 'unanswered', reason: `${place} closed the connection without an answer` });
+    expect(await post()).toEqual({ kind: 'unanswered', reason: `${place} closed the connection without a response` });
     expect(seen).toHaveLength(5);
   });
 

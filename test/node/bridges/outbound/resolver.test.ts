@@ -52,5 +52,5 @@ it('behind slow names a known name keeps its address, and only 256 names wait', 
   time.now += 60_000;
   for (let name = 0; name < 256; name++) void resolve(`slow${name}`);
   expect(await resolve('a')).toBe('10.0.0.1');
-  await expect(resolve('b')).rejects.toThrow('256 other names wait for a lookup');
+  await expect(resolve('b')).rejects.toThrow('256 other DNS lookups are already waiting');
 });

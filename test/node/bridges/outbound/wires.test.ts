@@ -43,19 +43,19 @@ const greet = (rest: string, vhost = 'shop', setting = folder) =>
 const own = 'a.test?cacertfile=ca.pem&certfile=vhosts/shop/own.pem&keyfile=vhosts/shop/own.key';
 
 it.each([
-  ['a.test', 'unknown authority'],
+  ['a.test', 'unknown certificate authority'],
   ['a.test?verify=verify_none', 'hello stranger'],
-  ['b.test?cacertfile=ca.pem', 'is for another name'],
+  ['b.test?cacertfile=ca.pem', 'does not match the host name'],
   ['b.test?cacertfile=ca.pem&server_name_indication=a.test', 'hello stranger'],
   [own, 'hello shop'],
-  ['a.test?certfile=server.pem&keyfile=ca.key', 'do not fit together'],
+  ['a.test?certfile=server.pem&keyfile=ca.key', 'password in the URI do not match'],
   ['a.test?cacertfile=none', 'cannot be read (ENOENT)'],
-  ['a.test?cacertfile=vhosts/../../none', 'must lie below'],
+  ['a.test?cacertfile=vhosts/../../none', 'must be inside the directory'],
   ['far.test', 'is not allowed by bridges.allow'],
 ])('%s: %s', async (rest, expected) => expect(await greet(rest)).toContain(expected));
 
 it('files need the setting, and the right virtual host', async () => {
   expect(await greet(`a.test?cacertfile=${folder}/ca.pem`)).toBe('hello stranger');
-  expect(await greet('a.test?cacertfile=package.json', 'shop', '')).toContain('must lie below');
-  expect(await greet(own, '/')).toBe('its certfile belongs to another vhost');
+  expect(await greet('a.test?cacertfile=package.json', 'shop', '')).toContain('must be inside the directory');
+  expect(await greet(own, '/')).toBe('the certfile in the URI belongs to another vhost');
 });

@@ -80,7 +80,7 @@ it('asks again for messages that the disk has lost', async () => {
   world.blocks.fails = (operation) => operation === 'shift' && world.net.dialed.length === 1;
   expect(unique(await world.drain('a'))).toEqual(unique(mixed));
   expect(world.net.dialed).toHaveLength(2);
-  expect(world.logged).toContain('a bridge has lost its connection, and has to ask for its backlog again');
+  expect(world.logged).toContain('a shovel or federation link lost its connection and must fetch its backlog again');
 });
 
 it('notices the silent end of its connection before its source expires', async () => {
@@ -111,7 +111,7 @@ it('is held up by a message of its backlog that is too large', async () => {
   await world.run(5_000);
   expect(world.blocks.bytes).toBeLessThan(2_000_000);
   expect(await world.drain('a')).toEqual(bodies);
-  expect(world.status('a')!.reason).toContain('has 3000000 bytes');
+  expect(world.status('a')!.reason).toContain('is too large (3000000 bytes)');
 });
 
 it('passes on large messages while others that are held up have filled the memory, and those keep theirs', async () => {
@@ -122,7 +122,7 @@ it('passes on large messages while others that are held up have filled the memor
     numbers(7)
       .map((name) => world.status(name)!.reason)
       .join(),
-  ).toContain('take the memory');
+  ).toContain('not enough memory for the next message');
   await world.add('a', bodiesOf(6, 300_000), { target: {} });
   expect(await world.bodies('a.out')).toEqual(bodiesOf(6, 300_000));
   const clients = numbers(7).map(() => world.client());
@@ -139,7 +139,7 @@ it('uses up no delivery limit while it waits for memory and its connections end'
   await world.add('a', large, { source: { ...once, 'x-delivery-limit': 1, 'x-expires': 15_000 }, target: {} });
   for (const _ of numbers(4)) {
     await world.run(8_000);
-    expect(world.status('a')!.reason).toContain('take the memory');
+    expect(world.status('a')!.reason).toContain('not enough memory for the next message');
     world.net.cut();
   }
   await world.remove('1');
@@ -228,7 +228,7 @@ it('neither ends nor deletes its own queue while all its messages wait for memor
   await world.add('a', large, { more: { 'src-delete-after': 'queue-length' } });
   await world.send('amq.topic', 'key', large[0]!);
   await world.run(15_000);
-  expect(world.status('a')!.reason).toContain('take the memory');
+  expect(world.status('a')!.reason).toContain('not enough memory for the next message');
   await world.remove();
   await world.run(3_000);
   expect(world.ownQueues().map((name) => world.state(name).ready)).toEqual([1]);

@@ -48,7 +48,7 @@ describe.each(['near', 'far'])('the %s destination', (target) => {
     const client = world.client();
     client.publish('q', 'a');
     await client.ask((reply) => client.channel.deleteQueue(target, false, true, reply));
-    expect(await reasonOf(world)).toBe(`there is no queue '${target}'`);
+    expect(await reasonOf(world)).toBe(`queue '${target}' does not exist`);
     await client.declare(target);
     expect(await world.bodies(target)).toEqual(['a']);
   });
@@ -60,7 +60,7 @@ it.each(['wait', 'drop'] as const)('a message without a queue: %s', async (choic
   await world.bind('amq.direct', 'far', 'known');
   for (const [i, key] of ['known', 'odd', 'known'].entries()) await world.send('amq.fanout', key, `${i}`);
   await world.shovel({ 'dest-exchange': 'amq.direct', 'dest-unroutable': choice });
-  const reason = "exchange 'amq.direct' has no queue for its next message, with the routing key 'odd'";
+  const reason = "exchange 'amq.direct' cannot route the next message (routing key 'odd') to any queue";
   expect(await reasonOf(world)).toBe(choice === 'wait' ? reason : null);
   await world.bind('amq.direct', 'far', 'odd');
   expect(await world.bodies('far')).toEqual(choice === 'wait' ? numbers(3) : ['0', '2']);
@@ -73,7 +73,7 @@ it('waits at a message that no selector takes, until it may drop it', async () =
   for (const n of [0, 1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
   await world.shovel({ 'dest-exchange': 'amq.topic' });
   expect([await reasonOf(world), world.depth]).toEqual([
-    "no selector at exchange 'amq.topic' takes its next message, with the routing key 'q'",
+    "no selector on exchange 'amq.topic' matches the next message (routing key 'q')",
     2,
   ]);
   await world.store({ ...world.stored()!, 'dest-unroutable': 'drop' });
@@ -88,7 +88,7 @@ it('keeps a message that no stream takes', async () => {
   const world = await startShovels();
   await world.publish([Buffer.alloc(16 * 2 ** 20 + 1)]);
   await world.shovel({ 'dest-queue': 'log', 'dest-queue-args': stream });
-  expect(await reasonOf(world)).toBe("its next message has 16777217 bytes, and 'log' takes 16777216 at most");
+  expect(await reasonOf(world)).toBe("the next message is 16777217 bytes, but 'log' accepts at most 16777216 bytes");
   expect(world.depth).toBe(1);
 });
 
@@ -99,15 +99,15 @@ it('stops a circle before any copy is made, until one of its shovels is paused',
   await world.shovel({ 'src-queue': 'far', 'dest-queue': 'q' }, 'back');
   await world.run(200);
   await world.publish(['a']);
-  expect(await reasonOf(world)).toContain('go round for ever');
+  expect(await reasonOf(world)).toContain('loop forever');
   expect(world.state('near').ready).toBe(0);
   await world.store({ ...world.stored('back')!, paused: true }, 'back');
   expect(await world.bodies('near')).toEqual(['a']);
 });
 
 it.each([
-  [{ read: '' }, "its user 'ann' may not read 'q'"],
-  [{ write: '' }, "its user 'ann' may not write to 'amq.default'"],
+  [{ read: '' }, "user 'ann' does not have permission to read from 'q'"],
+  [{ write: '' }, "user 'ann' does not have permission to write to 'amq.default'"],
 ])('moves nothing while the user has %o', async (permission, reason) => {
   const world = await startShovels();
   await world.shovel();
@@ -153,7 +153,7 @@ it('says that another consumer is the active one, until it takes over', async ()
   const rival = world.client();
   await rival.consume('q', { prefetch: 1 });
   await world.shovel();
-  expect(await reasonOf(world)).toBe('another consumer is the single active one of its queue');
+  expect(await reasonOf(world)).toBe('another consumer is the single active consumer of the source queue');
   rival.close();
   expect(await reasonOf(world)).toBeNull();
 });
@@ -239,7 +239,7 @@ it("gives its messages back while its user's rate is used up for long", async ()
   await world.change({ kind: 'setUserLimit', user: 'ann', name: 'max-bytes-per-second', value: 20_000 });
   await world.publish(numbers(3).map((digit) => digit.repeat(300_000)));
   await world.shovel();
-  expect(await reasonOf(world)).toContain('the limit of its rate');
+  expect(await reasonOf(world)).toContain('has reached its rate limit');
   expect(world.state('q')).toEqual({ ready: 1, unsettled: 1 });
   await world.until(() => world.state('far').ready === 3);
 });
@@ -307,14 +307,14 @@ it.each([{}, { 'dest-add-forward-headers': true, 'dest-add-timestamp-header': tr
   'stops only the messages that a later selector would send round; %j',
   async (ofBack) => {
     const world = await circleBySelector('n = 1', ofBack);
-    expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
+    expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('loop forever'), 2]);
     expect(await world.bodies('near')).toEqual(['0', '0']);
   },
 );
 
 it('stops a circle through a selector that only a changed message passes', async () => {
   const world = await circleBySelector("JMSType = 't'", { 'dest-publish-properties': { type: 't' } });
-  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 4]);
+  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('loop forever'), 4]);
 });
 
 it.each(['binding', 'exchange', 'alternate', 'policy'])(
@@ -351,7 +351,7 @@ it.each(['binding', 'exchange', 'alternate', 'policy'])(
     await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'h' }, 'back');
     for (const n of [0, 1, 0]) await world.send('', 'q', `${n}`, { headers: { n } });
     await world.shovel({ 'dest-queue': 'far' });
-    expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
+    expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('loop forever'), 2]);
     expect(await world.bodies('near')).toEqual(['0']);
   },
 );
@@ -371,7 +371,7 @@ it.each(['amq.match', 'amq.fanout'])(
     await world.bind(later, 'q');
     await world.publish(['a']);
     expect([await reasonOf(world), world.state('near').ready]).toEqual([
-      expect.stringContaining('go round for ever'),
+      expect.stringContaining('loop forever'),
       0,
     ]);
   },

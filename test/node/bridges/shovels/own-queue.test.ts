@@ -54,7 +54,7 @@ it('is not read once the user may not read the exchange', async () => {
   await world.run(300);
   await world.send('amq.direct', 'one', 'a');
   expect(await world.bodies('far')).toEqual([]);
-  expect(world.status()!.reason).toBe("its user 'ann' may not read 'amq.direct'");
+  expect(world.status()!.reason).toBe("user 'ann' does not have permission to read from 'amq.direct'");
 });
 
 it('is open to no client but an administrator', async () => {
@@ -88,7 +88,7 @@ it.each(['amq.topic', 'amq.direct'])('is not read once the user may not read the
   await world.run(300);
   await world.send(exchange, 'one', 'a');
   expect(await world.bodies('far')).toEqual([]);
-  expect(world.status()!.reason).toBe("its user 'ann' may not read the topic 'one'");
+  expect(world.status()!.reason).toBe("user 'ann' does not have permission to read the topic 'one'");
 });
 
 it.each([

@@ -59,7 +59,7 @@ describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
     for (const [at, key] of [...'aaaabaaa'].entries()) await world.send('amq.topic', key, `${at}`);
     await world.shovel({ ...ends, 'dest-exchange': 'amq.direct' });
     await world.run(20_000);
-    expect(world.status()!.reason).toMatch(/has no queue for its next message.* 'b'/);
+    expect(world.status()!.reason).toMatch(/cannot route the next message.* 'b'/);
     await world.bind('amq.direct', 'far', 'b');
     await world.run(5_000);
     expect((await world.bodies('far')).sort()).toEqual(numbers(8));
@@ -84,7 +84,7 @@ describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
       world.net.cut();
     }
     await world.run(12_000);
-    expect(world.status()!.reason).toMatch(/is full|has refused/);
+    expect(world.status()!.reason).toMatch(/is full|rejected the next message/);
     const client = world.client();
     await client.consume('far', { noAck: true });
     await world.until(() => unique(client.bodies).length === 20);
@@ -124,7 +124,7 @@ describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
     await world.publish(['a']);
     await world.shovel({ ...ends, 'dest-queue': 'q', 'max-hops': 5 });
     await world.run(5_000);
-    expect(world.status()).toMatchObject({ delivered: 5, reason: expect.stringContaining('has passed 5 shovels') });
+    expect(world.status()).toMatchObject({ delivered: 5, reason: expect.stringContaining('hop count between brokers has reached 5') });
     expect(world.depth).toBe(1);
   });
 
@@ -134,7 +134,7 @@ describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
     await world.run(500);
     world.net.isSilent = true;
     await world.publish(['a']);
-    await world.until(() => world.status()!.reason === `${other} does not answer`);
+    await world.until(() => world.status()!.reason === `${other} is not responding`);
     expect(world.depth).toBe(1);
     world.net.isSilent = false;
     await world.until(() => world.depth === 0);
@@ -157,9 +157,9 @@ it('gives its messages back during an outage, and tries each URI', async () => {
 });
 
 it.each([
-  ['amqp://guest:wrong-secret@other.test', /^amqp:..other.test has answered 403/],
-  [`${other}/none`, /has answered 530/],
-  [`${other}?auth_mechanism=external`, /has no login by EXTERNAL/],
+  ['amqp://guest:wrong-secret@other.test', /^amqp:..other.test returned the error 403/],
+  [`${other}/none`, /returned the error 530/],
+  [`${other}?auth_mechanism=external`, /does not support EXTERNAL authentication/],
   ['BROKER_URI', /placeholder/],
 ])('tells why %s does not work', async (uri, reason) => {
   const world = await startRemote();
@@ -197,7 +197,7 @@ it('holds a message that is too large, without another connection', async () => 
   await world.shovel(directions.from);
   expect(await world.bodies('far')).toEqual(['a']);
   expect([world.status()!.reason, world.depth, world.net.dialed.length]).toEqual([
-    'its next message has 1001 bytes',
+    'the next message is too large (1001 bytes)',
     2,
     1,
   ]);
@@ -254,7 +254,7 @@ it('reads a stream that was declared again from its beginning', async () => {
   await client.declare('q', { arguments: stream });
   await world.publish(long(2, 10));
   await world.store({ ...world.stored()!, paused: false });
-  await world.until(() => world.status()!.reason === 'its stream has no record from the offset 4 on');
+  await world.until(() => world.status()!.reason === 'the source stream has no records at or after offset 4');
   await world.publish(long(6, 12));
   expect(await world.bodies('far')).toEqual(long(8, 10));
   expect(world.status()!.state).toBe('running');

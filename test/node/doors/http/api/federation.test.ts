@@ -57,8 +57,8 @@ describe.each([
   const define = (uris: unknown, user?: string) => put(component, { ...rest, [field]: uris }, user);
 
   it.each<[unknown, string]>([
-    ['amqp://a:SECRET/@other.test', 'is no URI'],
-    ['a:SECRET@other.test', 'is no URI'],
+    ['amqp://a:SECRET/@other.test', 'must be a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST, with special'],
+    ['a:SECRET@other.test', 'must be a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST, with special'],
     [[uri, 'amqp://a:SECRET@refused.test/v'], `${field}: it is not allowed`],
     [[uri, 'amqp://other.test/w'], 'more than one vhost'],
     [[uri, 'amqp://'], 'host'],
@@ -120,7 +120,7 @@ describe('a shovel between brokers', () => {
     const [row] = await get('shovels', 'eve');
     expect([row.src_vhost, row.dest_vhost, row.dest_uri]).toEqual(['/', undefined, 'amqps://other.test/v']);
     await expectRefusal(put('shovel', { ...shovel, 'src-uri': masked }, 'bob'), 'the URI has changed');
-    await expectRefusal(put('shovel', { ...shovel, 'src-uri': uri }, 'bob'), 'may not write');
+    await expectRefusal(put('shovel', { ...shovel, 'src-uri': uri }, 'bob'), 'does not have permission to write');
   });
 
   it('has one queue at both ends only with two brokers, and no limit with a stream', async () => {

@@ -37,7 +37,7 @@ describe('the definition of a shovel', () => {
     [{ 'src-uri': 5 }, 'src-uri must be a URI'],
     [{ 'src-uri': ['amqp://', 'amqp:///far'] }, 'src-uri refers to more than one vhost'],
     [{ 'src-uri': 'amqp://ann@', 'dest-uri': 'amqp://bob:SECRET@' }, 'dest-uri contains a different user'],
-    [{ 'dest-uri': 'amqp:///none' }, "dest-uri: its user 'guest' may not use vhost 'none'"],
+    [{ 'dest-uri': 'amqp:///none' }, "dest-uri: user 'guest' does not have permission to use vhost 'none'"],
     [{ 'dest-address': 'a' }, 'dest-address applies only to AMQP 1.0'],
     [{ 'dest-protocol': 'amqp10' }, 'dest-address is missing'],
     [{ ...toAddress, 'dest-uri': 'amqp://' }, 'dest-uri needs a host'],
@@ -82,7 +82,7 @@ describe('the definition of a shovel', () => {
     [{ 'dest-qeue': 'a' }, 'did you mean dest-queue?'],
     [{ serial: 'a' }, 'serial'],
     [{ 'own-queue': 's' }, 'own-queue'],
-    [{ user: 'bob' }, "dest-queue: its user 'bob' may not write"],
+    [{ user: 'bob' }, "dest-queue: user 'bob' does not have permission to write"],
   ])('is refused with %j', async (more, reason) => {
     const { status, body } = await put(more);
     expect([status, body.reason, stored()]).toEqual([400, expect.stringContaining(reason), undefined]);
