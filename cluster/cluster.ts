@@ -244,7 +244,7 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     clock: ports.clock,
     readsMax: limits.streams.readsMax,
     damaged: ({ group, range }, error) =>
-      events.log('error', 'records of streams are damaged here, and are copied from another node', {
+      events.log('error', 'stream records on this node are damaged; copying them from another node', {
         group,
         range,
         error: error.message,
@@ -268,7 +268,7 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
   const expectedByOtherCluster: TransportEvents['expectedByOtherCluster'] = ({ name }) => {
     // A cluster with other nodes was set up on purpose, so the caller is a leftover of an earlier one.
     if ([...host.metadata.members()].every((member) => nodeOfProcess(member.name) === options.nodeName))
-      events.fatal(new SecondClusterError(`node ${name} expects ${options.nodeName} as a member of another cluster`));
+      events.fatal(new SecondClusterError(`node ${name} expects ${options.nodeName} to be a member of another cluster`));
   };
   const host: Host = new Host({
     options,
@@ -616,9 +616,9 @@ class NodeCluster implements Cluster {
 
   async setReplication(replication: number, isForced: boolean): Promise<string | null | undefined> {
     const { metadata } = this.#host;
-    if (this.#options.isRescue === true) return 'this node runs alone (cluster.rescue), and has no cluster to change';
+    if (this.#options.isRescue === true) return 'replication cannot be changed while this node is in rescue mode (cluster.rescue)';
     if (!isInForce('replication', metadata.machineVersion))
-      return notYetInForce('replication', 'a change of replication', metadata);
+      return notYetInForce('replication', 'changing the replication factor', metadata);
     if (replication === 1 && metadata.replication > 1 && !isForced) return oneReplica;
     const result = await this.#change({ kind: 'setReplication', replication });
     if (result === null) return undefined;
@@ -674,7 +674,7 @@ class NodeCluster implements Cluster {
     const { metadata } = this.#host;
     const { zone = '' } = this.#options;
     const isKnown = zone === '' || isInForce('groups', metadata.machineVersion);
-    return isKnown ? null : notYetInForce('groups', 'the zone of a node (node.zone)', metadata);
+    return isKnown ? null : notYetInForce('groups', 'assigning a node to a zone (node.zone)', metadata);
   }
 
   #blockedLeaves(): ClusterStatus['blockedLeaves'] {
@@ -839,11 +839,11 @@ function countRecords(group: string, machine: Totalled): ClusterMeasures['stream
 }
 
 const oneCopyLeft = (name: string): string =>
-  `every message would have a single copy, and the loss of one disk would lose messages. Start another node first (warren cluster join), or one that takes the place of ${name} (warren cluster replace ${name}). To remove it at that price: warren cluster leave ${name} --force`;
+  `every message would have a single copy, so a single disk failure would lose messages. First add another node (warren cluster join) or replace ${name} (warren cluster replace ${name}). To remove the node anyway, run: warren cluster leave ${name} --force`;
 
 const oneReplica =
-  'every message would have a single copy: the loss of one disk would lose messages, and each restart would stop queues. To accept that: warren cluster replication 1 --force';
+  'every message would have a single copy: a single disk failure would lose messages, and every restart would make queues unavailable. To proceed anyway, run: warren cluster replication 1 --force';
 
 /** The result of `leave` if no quorum confirmed the change in time. */
 export const unknownFate =
-  'outcome unknown: the cluster did not answer in time, and its status shows whether the change was made';
+  'outcome unknown: the cluster did not respond in time. Check the cluster status to see whether the change was applied';

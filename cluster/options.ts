@@ -540,7 +540,7 @@ export function checkLimits(limits: ClusterLimits): void {
   demand(lease.milliseconds > lease.renewMilliseconds, 'milliseconds of a lease must be more than renewMilliseconds');
   demand(
     lease.renewMilliseconds >= 2 * lease.requestMilliseconds,
-    'a lease must be asked for at least twice before it ends',
+    'a lease must last long enough for at least two renewal requests',
   );
   demand(limits.pipe.windowBytes >= 2 * limits.pipe.batchBytesMax, 'windowBytes must be at least twice batchBytesMax');
 }

@@ -80,7 +80,7 @@ export class BackupService implements Backups {
 
   async catchUp(): Promise<void> {
     if ((await this.#context.upToDate(metadataGroup)) === undefined)
-      throw new BackupError('unavailable', 'the metadata of this node is not up to date');
+      throw new BackupError('unavailable', 'the metadata on this node is not up to date');
   }
 
   async cut(backup: string, scope: Scope | null): Promise<Cut> {
@@ -105,7 +105,7 @@ export class BackupService implements Backups {
     await this.catchUp();
     const groups = this.#groupsIn(metadata);
     const leaderless = groups.find((group) => leaderOf(group) === 0);
-    if (leaderless !== undefined) throw new BackupError('unavailable', `group ${leaderless} has no leader`);
+    if (leaderless !== undefined) throw new BackupError('unavailable', `Raft group ${leaderless} has no leader`);
     // Reading a copy on this node needs no way through the network.
     const isUsable = (replica: Replica | undefined) =>
       replica?.isReadable && replica.hasCaughtUp && hasAllRecords(replica);
@@ -125,7 +125,7 @@ export class BackupService implements Backups {
     );
     // A leader that keeps a copy learns the index from its own report.
     if (parts.some(({ group, node }) => node !== self && !leaders.get(node)?.includes(group)))
-      throw new BackupError('unavailable', 'leaders are changing');
+      throw new BackupError('unavailable', 'a leader change is in progress');
     await this.#instants.find(cut, leaders, waitMilliseconds);
     const time = replicas.get(metadataGroup)!.stamp();
     const found = (await Promise.all(holders.map(([node]) => this.#handoffs(node, cut, this.#milliseconds)))).flat();
@@ -140,7 +140,7 @@ export class BackupService implements Backups {
     copy.keptTo = 0;
     const { metadata: saved } = await this.#surroundingsOf(cut);
     const added = this.#groupsIn(saved).find((group) => !groups.includes(group));
-    if (added !== undefined) throw new BackupError('unavailable', `group ${added} is being created`);
+    if (added !== undefined) throw new BackupError('unavailable', `Raft group ${added} is being created`);
     const others = parts.filter(({ group }) => group !== metadataGroup);
     return {
       time,
@@ -186,7 +186,7 @@ export class BackupService implements Backups {
 
   #encodedOf(cut: string): Buffer {
     const encoded = this.#encoded.get(this.#context.copies.use(cut));
-    if (encoded === undefined) throw new BackupError('invalid', 'it has not coordinated this cut');
+    if (encoded === undefined) throw new BackupError('invalid', 'the node is not the coordinator of this backup');
     return encoded;
   }
 

@@ -84,7 +84,7 @@ export class Copies {
     const { clock, limits, written } = this.#context;
     const count = [...this.#kept.values()].reduce((sum, { copies }) => sum + copies.size, groups.length);
     if (count > limits.backup.cutsMax)
-      throw new BackupError('unavailable', `it would keep ${count} copies of groups for backups (backup.cuts.max)`);
+      throw new BackupError('unavailable', `backups would need ${count} copies of Raft groups on this node, which exceeds backup.cuts.max`);
     const kept: Kept = {
       backup,
       coordinator,
@@ -96,7 +96,7 @@ export class Copies {
     this.#kept.set(cut, kept);
     for (const group of groups) {
       const replica = this.#context.groups.get(group);
-      if (replica === undefined) throw new BackupError('unavailable', `it has no replica of group ${group}`);
+      if (replica === undefined) throw new BackupError('unavailable', `the node has no replica of Raft group ${group}`);
       const permit = await replica.permitCopy();
       if (kept.problem !== null) return permit.cancel();
       kept.copies.set(group, { replica, keptTo: 0, keptRange: 0, permit, taken: null });
@@ -131,7 +131,7 @@ export class Copies {
   use(cut: string): Kept {
     const kept = this.#kept.get(cut);
     if (kept === undefined || kept.problem !== null) {
-      const unknown = 'it has restarted, or the backup was silent for longer than backup.idle.seconds';
+      const unknown = 'the node has restarted, or the backup was idle for longer than backup.idle.seconds';
       throw new BackupError('ended', kept?.problem ?? unknown);
     }
     kept.usedAt = this.#context.clock.now();
@@ -169,7 +169,7 @@ export class Copies {
       // A permit stops the replica's snapshots, so it must not wait long for a coordinator that has died.
       const isWaiting = copies.some(({ keptTo, taken }) => keptTo === 0 && taken === null);
       const idleMax = limits.backup.idleMilliseconds / (isWaiting ? 4 : 1);
-      if (clock.now() - kept.usedAt > idleMax) this.#forget(name, kept, 'the backup was silent');
+      if (clock.now() - kept.usedAt > idleMax) this.#forget(name, kept, 'the backup was idle for too long');
       else if (
         copies.some(({ keptTo }) => keptTo > 0) &&
         isShortOfRoom() &&
@@ -177,7 +177,7 @@ export class Copies {
       )
         release(
           kept,
-          'its disk is nearly full, and the backup keeps files there: free some space, or stop the publishers',
+          'the disk is nearly full, and the backup prevents files from being deleted: free some space, or stop the publishers',
         );
     }
   }
@@ -190,7 +190,7 @@ export class Copies {
 
 export async function takenOf({ taken, replica }: Copy): Promise<NonNullable<Awaited<Copy['taken']>>> {
   const result = await taken;
-  if (result === null) throw new BackupError('unavailable', `its replica of group ${replica.id} is being replaced`);
+  if (result === null) throw new BackupError('unavailable', `the replica of Raft group ${replica.id} is being replaced`);
   return result;
 }
 

@@ -67,7 +67,7 @@ export class Instants {
     this.#begin = defineCall(context, 'backup.limit', (request: Begin) => this.#limit(request));
     this.#report = defineCall(context, 'backup.report', (request: Report) => this.#accept(request));
     this.#confirm = defineCall(context, 'backup.confirm', async (attempt: string) => {
-      const problem = await (this.#led.get(attempt) ?? 'it has restarted');
+      const problem = await (this.#led.get(attempt) ?? 'the node has restarted');
       if (problem !== null) throw failed(problem);
     });
   }
@@ -94,7 +94,7 @@ export class Instants {
 
   #accept({ attempt, indexes }: Report): Indexes | null {
     const state = this.#coordinated.get(attempt);
-    if (state === undefined) throw failed('the attempt has ended');
+    if (state === undefined) throw failed('the backup attempt has already ended');
     if (state.isPast) return indexes.map(([group]) => [group, state.indexes.get(group)!]);
     raise(state.indexes, indexes);
     return null;
@@ -103,8 +103,8 @@ export class Instants {
   #limit(request: Begin): Indexes {
     const { groups, clock } = this.#context;
     const lost = request.groups.find((group) => groups.get(group)?.leads !== true);
-    if (lost !== undefined) throw failed(`it does not lead group ${lost}`);
-    if (this.#isLimiting) throw failed('another backup is beginning');
+    if (lost !== undefined) throw failed(`the node is not the leader of Raft group ${lost}`);
+    if (this.#isLimiting) throw failed('another backup is starting');
     const replicas = request.groups.map((group) => groups.get(group)!);
     const indexes = lastIndexes(replicas);
     setLimits(replicas, indexes);
@@ -139,7 +139,7 @@ export class Instants {
     // Another leader would have committed without a limit. There was none if this leader can still commit in the same term.
     const current = await Promise.all(replicas.map(({ id }) => upToDate(id)));
     const changed = replicas.find((replica, at) => current[at] !== replica || replica.raft.term !== terms[at]);
-    if (changed !== undefined) throw failed(`the leader of group ${changed.id} has changed`);
+    if (changed !== undefined) throw failed(`the leader of Raft group ${changed.id} has changed`);
   }
 }
 

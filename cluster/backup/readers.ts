@@ -80,7 +80,7 @@ export class Readers {
     const [copy, reading] = await this.#open(part);
     const machine = await reading.machine;
     if (!(machine instanceof StreamMachine) || machine.stream(uid) === undefined)
-      throw new BackupError('invalid', `group ${part.group} had no stream ${uid}`);
+      throw new BackupError('invalid', `Raft group ${part.group} had no stream ${uid} when the backup started`);
     const reader = streams.readerOfCopy(machine, this.#messageReader(copy, machine));
     const work = background.begin();
     // The last read usually still fits, so that the answer is one buffer.
@@ -94,7 +94,7 @@ export class Readers {
       if (answer === 'unknown' || answer === null || answer.next <= next)
         throw new BackupError(
           'unavailable',
-          `its replica of group ${part.group} cannot read record ${next} of a stream yet`,
+          `the replica of Raft group ${part.group} cannot read record ${next} of a stream yet`,
         );
       if (answer.lostFrom !== undefined) {
         if (next > from) break;
@@ -117,7 +117,7 @@ export class Readers {
     const { copies, background } = this.#context;
     const surroundings = await this.#surroundingsOf(cut);
     const copy = copies.use(cut).copies.get(group);
-    if (copy === undefined || group === 0) throw new BackupError('invalid', `it keeps no messages of group ${group}`);
+    if (copy === undefined || group === 0) throw new BackupError('invalid', `the node has no messages of Raft group ${group} for this backup`);
     const reading = this.#readings.getOrInsertComputed(copy, () => {
       const machine = takenOf(copy).then(({ pieces }) => copies.spareOf(group, pieces));
       // The next request reports a failure.
@@ -166,4 +166,4 @@ export class Readers {
 }
 
 const replaced = (group: number) =>
-  new BackupError('ended', `its replica of group ${group} has moved, or was replaced`);
+  new BackupError('ended', `the replica of Raft group ${group} was moved or replaced`);

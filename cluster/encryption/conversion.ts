@@ -49,11 +49,11 @@ export class Conversion {
   #look(): void {
     const { disk, encryption, filesLeft, report } = this.#context;
     if (filesLeft() !== 0) return this.#wait();
-    if (encryption.isOn) return report('info', 'all files with messages are encrypted', {});
+    if (encryption.isOn) return report('info', 'all message files are encrypted', {});
     putNodeKeyAside(disk).then(
-      () => report('info', 'no file is encrypted any more: the next start needs no key', {}),
+      () => report('info', 'all files are decrypted; the next start does not need a key', {}),
       (error: Error) => {
-        report('warn', 'the key of the node cannot be put aside', { error: error.message });
+        report('warn', 'cannot retire the encryption key of this node', { error: error.message });
         this.#wait();
       },
     );

@@ -68,7 +68,7 @@ async function readLabel(file: DiskFile): Promise<Buffer | null> {
   if (header.length < headerBytes || header.readUInt32LE(0) !== magic) return null;
   if (crc32(header.subarray(0, 60)) !== header.readUInt32LE(60)) return null;
   if (header.readUInt16LE(4) !== version)
-    throw new EncryptionError('locked', 'a later version of Warren has encrypted a file: use that version');
+    throw new EncryptionError('locked', 'a file was encrypted by a newer version of Warren: use that version');
   return header.subarray(8, 8 + labelBytes);
 }
 
@@ -142,7 +142,7 @@ class EncryptedFile implements DiskFile {
   }
 
   truncate(): Promise<void> {
-    return Promise.reject(new Error('an encrypted file is not cut'));
+    return Promise.reject(new Error('an encrypted file cannot be truncated'));
   }
 
   async close(): Promise<void> {
@@ -155,7 +155,7 @@ class EncryptedFile implements DiskFile {
   }
 
   async #append(buffers: readonly Uint8Array[], offset: number): Promise<void> {
-    if (offset !== this.#size) throw new Error(`encrypted bytes are appended at ${this.#size}, not at ${offset}`);
+    if (offset !== this.#size) throw new Error(`an encrypted file is append-only: expected offset ${this.#size}, got ${offset}`);
     const place = placeOf(Math.floor(offset / frameBytes));
     const frames: Buffer[] = [];
     for (const bytes of buffers) this.#take(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), frames);
@@ -200,7 +200,7 @@ class EncryptedFile implements DiskFile {
       const end = Math.min((frame + 1) * frameBytes, this.#size);
       const piece = this.#cipher.open(end, stored.subarray(at, at + storedFrameBytes));
       if (piece === null)
-        throw new EncryptionError('corrupt', `encrypted bytes are damaged (${this.#path} at ${placeOf(frame)})`);
+        throw new EncryptionError('corrupt', `encrypted data is damaged (${this.#path} at ${placeOf(frame)})`);
       // Plain frames are shorter than stored ones, so this overwrites no frame that is still to be opened.
       plainBytes += piece.copy(stored, plainBytes);
     }

@@ -17,4 +17,4 @@ export class EncryptionError extends Error {
 }
 
 export const lostKeyText = (path: string): string =>
-  `file ${path} is encrypted, and not with the key of this node that is here. Put back the files "encryption" and "encryption.copy" that belong to this folder`;
+  `file ${path} is encrypted with a node key that is not in this data directory. Restore the files "encryption" and "encryption.copy" that belong to this directory`;

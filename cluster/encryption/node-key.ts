@@ -48,7 +48,7 @@ export function findNodeKey(copies: readonly (Buffer | null)[], { key, oldKey }:
   if (sealed.length > 0 && given.length === 0)
     throw new EncryptionError(
       'locked',
-      'its messages are encrypted. Give the key with encryption.key.file, or with encryption.old.key.file to have them decrypted',
+      'the stored messages are encrypted. Set encryption.key.file to the key file, or set encryption.old.key.file to decrypt them',
     );
   const fitting = given.flatMap((one) => sealed.filter(isBy(one)).map((copy) => ({ copy, one })));
   if (sealed.length > 0 && fitting.length === 0) throw new EncryptionError('locked', otherKeyText(sealed, given));
@@ -60,7 +60,7 @@ export function findNodeKey(copies: readonly (Buffer | null)[], { key, oldKey }:
   }
   throw new EncryptionError(
     'corrupt',
-    `the files ${nodeKeyPaths.join(' and ')} are damaged, and without them nothing here can be decrypted. Restore one of them, or replace this node by a new one`,
+    `the files ${nodeKeyPaths.join(' and ')} are damaged, so the data on this node cannot be decrypted. Restore one of the files, or replace this node with a new one`,
   );
 }
 
@@ -72,7 +72,7 @@ const isBy = (key: Buffer) => {
 function otherKeyText(sealed: readonly Sealed[], given: readonly Buffer[]): string {
   const needed = [...new Set(sealed.map(({ sealedBy }) => sealedBy))].join(' or ');
   const names = given.map((key) => nameOf(key).toString('hex')).join(' and ');
-  return `its messages are encrypted with key ${needed}, and the given one is ${names}. Give the right one with encryption.key.file; to change the key, give the old one too, with encryption.old.key.file`;
+  return `the stored messages are encrypted with key ${needed}, but the node is configured with ${names}. Set encryption.key.file to the correct key. To rotate the key, also set encryption.old.key.file to the old key`;
 }
 
 /** Makes the node's key if there is none and one is wanted, and seals it anew if the operator's key has changed. Undefined: nothing is encrypted here. */
@@ -128,7 +128,7 @@ function parse(copy: Buffer | null): Sealed | null {
     return null;
   }
   if (typeof found.format === 'number' && found.format !== format)
-    throw new EncryptionError('locked', 'a later version of Warren has encrypted its messages: use that version');
+    throw new EncryptionError('locked', 'the stored messages were encrypted by a newer version of Warren: use that version');
   const { sealedBy, key } = found;
   if (typeof sealedBy !== 'string' || typeof key !== 'string') return null;
   const bytes = Buffer.from(key, 'base64');

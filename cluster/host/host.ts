@@ -153,7 +153,7 @@ export class Host {
     // What a rescued node decides alone must reach no other node.
     if (!on && this.#options.isRescue === true) return;
     this.#parts.mail.isolate(on);
-    this.#events.log('warn', on ? 'cut off from all other nodes, as asked' : 'not cut off any more', {});
+    this.#events.log('warn', on ? 'isolated from all other nodes on request' : 'no longer isolated from the other nodes', {});
   }
   /** The address (host:port) at which this node calls the other one; '' if unknown. */
   addressOf(node: number): string {
@@ -167,7 +167,7 @@ export class Host {
   /** Loads the machines' snapshots, listens, dials and starts the timer. */
   async start(): Promise<void> {
     for (const { group, damage } of this.#damaged)
-      this.groups.get(group)?.halt(new LogError('corrupt', `it is damaged: ${damage.join('; ')}`));
+      this.groups.get(group)?.halt(new LogError('corrupt', `the replica is damaged: ${damage.join('; ')}`));
     // A volatile group has no snapshot, and may have begun to apply while others are being loaded.
     for (const group of this.groups.values()) {
       if (group.appliedIndex > 0 && !isVolatileGroup(group.id)) await this.#restore(group);
@@ -419,7 +419,7 @@ export class Host {
     if (scrubsDisk === false)
       this.#events.log(
         'info',
-        'the file system has no direct reads: rot is looked for in what the system has cached',
+        'the file system does not support direct I/O; corruption checks read through the page cache',
         {},
       );
   }
@@ -433,7 +433,7 @@ export class Host {
     if (oldest === undefined) return this.origin.diskAnswers();
     const { diskStallMilliseconds, nodeDeadMilliseconds } = this.#options.limits;
     const stalled = this.#ports.clock.now() - oldest.since;
-    if (stalled >= diskStallMilliseconds) this.#parts.leadership.resign('disk does not answer, leadership given up');
+    if (stalled >= diskStallMilliseconds) this.#parts.leadership.resign('the disk is not responding; giving up leadership');
     if (stalled >= nodeDeadMilliseconds) this.origin.diskHangs();
   }
 
@@ -449,7 +449,7 @@ export class Host {
         this.#collecting = false;
         // If the disk has no room for the rewritten files, compaction is retried later: nothing depends on it.
         this.#log.compact(live).catch((error: NodeJS.ErrnoException) => {
-          if (isWithoutRoom(error)) this.#events.log('warn', 'no room to rewrite log files', { error: error.message });
+          if (isWithoutRoom(error)) this.#events.log('warn', 'not enough disk space to compact log files', { error: error.message });
           else this.#log.onFatal(error);
         });
       },

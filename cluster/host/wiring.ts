@@ -102,7 +102,7 @@ function wiringOf(context: HostContext, host: PartsHost, parts: Parts): Wiring {
     report,
     fatal,
     gone: (reason) => {
-      const sentence = `node ${node} (${nodeName}) has left the cluster for good (${reason}): the other nodes have its data`;
+      const sentence = `node ${node} (${nodeName}) has permanently left the cluster (${reason}): its data is on the other nodes`;
       fatal(new LeftClusterError(sentence));
     },
     damaged: (group, error) => parts.replicas.groups.get(group)?.halt(error),

@@ -112,7 +112,7 @@ export class Leadership {
   /** Hands one group at a time to the node that should lead it, once that node has caught up and served for a while. */
   balance(): void {
     if (this.#leaving) return;
-    if (this.#isMetadataHalted) return this.#leaveToOthers('metadata stopped here, leadership given up');
+    if (this.#isMetadataHalted) return this.#leaveToOthers('the metadata replica on this node has halted; giving up leadership');
     if (!this.#context.stays(this.#context.node)) return this.#leaveToOthers(null);
     if (this.isDrained) return this.#drain();
     // The first request for votes is lost on nodes that have no replica of a new group yet. Another winner would have to hand it over soon.
@@ -129,7 +129,7 @@ export class Leadership {
       const row = status.progress.find(({ id }) => id === preferred);
       if (status.transferee !== 0 || row === undefined || !row.active || row.state !== 'replicate') continue;
       if (row.match + lagEntriesMax < status.lastIndex || !group.raft.transferLeadership(preferred)) continue;
-      this.#context.report('info', 'leadership handed over', {
+      this.#context.report('info', 'leadership transferred', {
         group: group.id,
         to: preferred,
       });
@@ -220,7 +220,7 @@ export class Leadership {
       if (group.raft.role !== 'leader' || group.raft.status().transferee !== 0) continue;
       const target = this.#successor(group, false);
       if (target === 0 || !group.raft.transferLeadership(target)) continue;
-      this.#context.report('info', 'leadership handed over', { group: group.id, to: target });
+      this.#context.report('info', 'leadership transferred', { group: group.id, to: target });
       this.#context.dirty(group);
     }
   }

@@ -241,7 +241,7 @@ export class Members {
     if (!isSameVoters && 2 * voters.filter(answers).length <= voters.length) return false;
     const result = group.raft.proposeConfiguration(voters, learners);
     if (!result.ok) return false;
-    this.#context.report('info', 'configuration changes', {
+    this.#context.report('info', 'changing the members of a Raft group', {
       group: group.id,
       voters: voters.join(' '),
       learners: learners.join(' '),
@@ -273,13 +273,13 @@ export class Members {
 
 /** What the log says about the commands of a plan. */
 const reports: ReadonlyMap<string, string> = new Map([
-  ['place', 'a shard moves'],
-  ['makeGroups', 'shards are made'],
-  ['sealGroup', 'a shard takes no more queues, because there are enough others'],
-  ['unsealGroup', 'a shard takes new queues again'],
-  ['closeGroup', 'an empty shard is removed'],
-  ['dropGroup', 'a new shard could not form, and is removed'],
-  ['leadGroups', 'leaderships are spread'],
+  ['place', 'moving a shard'],
+  ['makeGroups', 'creating shards'],
+  ['sealGroup', 'a shard no longer accepts new queues, because there are enough other shards'],
+  ['unsealGroup', 'a shard accepts new queues again'],
+  ['closeGroup', 'removing an empty shard'],
+  ['dropGroup', 'removing a new shard that failed to start'],
+  ['leadGroups', 'rebalancing leaders'],
 ]);
 
 const shownAsText = (details: object): Record<string, unknown> =>

@@ -56,7 +56,7 @@ export class VersionRaiser {
     if (hold !== null) {
       if (isKnown && this.#areAllRunning()) this.#wait(hold, version);
     } else if (isKnown) {
-      report('info', 'all nodes know a later machine version, it comes into force', { version });
+      report('info', 'all nodes support a newer state machine version; activating it', { version });
       this.#ask({ kind: 'raiseVersion', version });
     } else if (globalValue(metadata, waitParameter) !== undefined)
       this.#ask({ kind: 'clearParameter', ...global, name: waitParameter });
@@ -77,10 +77,10 @@ export class VersionRaiser {
     if (wait === null) {
       const since = now(0);
       if (since < this.#pausedUntil) return;
-      report('info', 'all nodes know a later machine version, the upgrade is held', { version, hours });
+      report('info', 'all nodes support a newer state machine version, but the upgrade is on hold', { version, hours });
       this.#ask({ kind: 'setParameter', ...global, name: waitParameter, value: { since, of: waitKeyOf(metadata) } });
     } else if (now(wait.since) >= wait.until) {
-      report('info', 'the hold of the upgrade has run out', { version, hours });
+      report('info', 'the upgrade hold has expired', { version, hours });
       this.#ask({ kind: 'clearParameter', ...global, name: holdParameter });
     }
   }
@@ -92,7 +92,7 @@ export class VersionRaiser {
       this.#isAsking = false;
       if (command.kind !== 'setParameter' || result?.code !== ResultCode.refused) return;
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
-      report('warn', 'the hold of the upgrade cannot run out, because there are too many global parameters', {});
+      report('warn', 'the upgrade hold cannot expire, because there are too many global parameters', {});
     });
   }
 }

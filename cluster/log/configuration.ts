@@ -23,7 +23,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   try {
     return decode(bytes);
   } catch (error) {
-    throw new LogError('corrupt', `not a configuration: ${(error as Error).message}`);
+    throw new LogError('corrupt', `invalid Raft configuration: ${(error as Error).message}`);
   }
 }
 
@@ -48,7 +48,7 @@ export function encodeCheckpoint({ configuration, truncateFrom, keptFiles }: Che
 export function decodeCheckpoint(bytes: Buffer): Checkpoint {
   const view = viewOf(bytes);
   const count = bytes.length < 12 ? -1 : view.getUint32(8, true);
-  if (count < 0 || bytes.length < 12 + 8 * count) throw new LogError('corrupt', 'checkpoint is cut');
+  if (count < 0 || bytes.length < 12 + 8 * count) throw new LogError('corrupt', 'checkpoint is truncated');
   const keptFiles: number[] = [];
   for (let i = 0; i < count; i++) keptFiles.push(readU64(view, 12 + 8 * i));
   return {

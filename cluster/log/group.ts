@@ -282,7 +282,7 @@ export class GroupLog {
         if (run.previousTerm !== previousTerm) return `entry ${run.first} does not follow the one before it`;
       } else if (previousIndex !== this.compacted.index || run.term !== previousTerm)
         return `entry ${previousIndex} has term ${run.term}, not ${previousTerm}`;
-      if (run.term < previousTerm) return `term falls at ${run.first}`;
+      if (run.term < previousTerm) return `term decreases at entry ${run.first}`;
       previousIndex = run.last;
       previousTerm = run.term;
     }

@@ -313,8 +313,8 @@ export class FileIndex {
 
   static decode(file: LogFile, bytes: Buffer): FileIndex {
     const reader = new FooterReader(bytes, file.path);
-    if (reader.u32() !== footerMagic) throw new LogError('corrupt', 'not a footer', file.path);
-    if (reader.u32() !== footerVersion) throw new LogError('version', 'footer version is not known', file.path);
+    if (reader.u32() !== footerMagic) throw new LogError('corrupt', 'invalid footer', file.path);
+    if (reader.u32() !== footerVersion) throw new LogError('version', 'unknown footer version', file.path);
     const index = new FileIndex(file);
     for (let count = reader.u32(); count > 0; count--) {
       const part = readPart(reader, file);
@@ -506,7 +506,7 @@ class FooterReader {
   }
   #take(bytes: number): number {
     const at = this.#at;
-    if (at + bytes > this.#bytes.length) throw new LogError('corrupt', 'footer is cut off', this.#path);
+    if (at + bytes > this.#bytes.length) throw new LogError('corrupt', 'footer is truncated', this.#path);
     this.#at = at + bytes;
     return at;
   }

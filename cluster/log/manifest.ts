@@ -123,6 +123,6 @@ function parse(bytes: Buffer, path: string): Manifest | LogError {
   const json = text.slice(lineEnd + 1);
   if (crc32(json) !== Number.parseInt(match[2]!, 16))
     return new LogError('corrupt', 'manifest does not match its checksum', path, lineEnd + 1);
-  if (Number(match[1]) !== manifestVersion) return new LogError('version', 'manifest version is not known', path);
+  if (Number(match[1]) !== manifestVersion) return new LogError('version', 'unknown manifest version', path);
   return JSON.parse(json) as Manifest;
 }

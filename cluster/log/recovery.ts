@@ -179,22 +179,22 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
 }
 
 /** Without a manifest, it is unknown what this node has acknowledged. */
-const remedy = 'Restore the whole folder in its last state, or replace this node by a new one';
+const remedy = 'Restore the latest state of the whole data directory, or replace this node with a new one';
 
 async function findManifest(disk: Disk): Promise<FoundManifest | null> {
   try {
     return await readManifest(disk);
   } catch (error) {
     if (!(error instanceof LogError) || error.code !== 'corrupt') throw error;
-    throw new LogError('corrupt', `${error.detail}, and there is no sound copy. ${remedy}`, error.file, error.offset);
+    throw new LogError('corrupt', `${error.detail}, and there is no intact copy. ${remedy}`, error.file, error.offset);
   }
 }
 
 function checkIdentity(found: Identity, expected: Identity, path: string): void {
   if (found.clusterId !== expected.clusterId)
-    throw new LogError('foreign', `log of cluster ${found.clusterId}, not ${expected.clusterId}`, path);
+    throw new LogError('foreign', `the log belongs to cluster ${found.clusterId}, not ${expected.clusterId}`, path);
   if (found.nodeUuid !== expected.nodeUuid)
-    throw new LogError('foreign', `log of node ${found.nodeUuid}, not ${expected.nodeUuid}`, path);
+    throw new LogError('foreign', `the log belongs to node ${found.nodeUuid}, not ${expected.nodeUuid}`, path);
 }
 
 // ---- 2. log files ----
@@ -327,7 +327,7 @@ async function openLogFile(
     if ((listed !== null || kind === FileKind.kept || !isLast) && !isWhole)
       return damaged('records of a sealed file are damaged');
     if (listed === null && scanned.hole >= 0 && !isWhole)
-      return damaged(`durable bytes are damaged from offset ${scanned.hole} on`);
+      return damaged(`synced data is damaged, starting at offset ${scanned.hole}`);
     for (const [group, what] of scanned.damaged) damage.found(group, what);
     file.isDamaged = scanned.damaged.size > 0;
     return file.isEmpty ? { kind: 'empty' } : { kind: 'sound', file, previous, syncedTo: scanned.syncedTo };
@@ -354,7 +354,7 @@ async function readHeader(
   identity: Identity,
 ): Promise<FileHeader | 'damaged' | 'foreign' | null> {
   const header = decodeFileHeader(await readBytes(handle, 0, headerBytesMax));
-  if (header === 'version') throw new LogError('version', 'log file version is not known', path);
+  if (header === 'version') throw new LogError('version', 'unknown log file version', path);
   if (header !== null)
     return header.clusterId === identity.clusterId && header.nodeUuid === identity.nodeUuid ? header : 'foreign';
   // The header is durable before the first record is written: a longer file without a header lost it later.
@@ -422,7 +422,7 @@ function replay(folder: Folder): void {
       if (group === undefined && !covered) {
         // The record that created the group is lost, and perhaps a vote with it.
         groups.set(part.group, unknownGroup(part.group, part.replica));
-        damage.found(part.group, `records of a group whose creation is missing (${file.path})`);
+        damage.found(part.group, `the creation record of the group is missing (${file.path})`);
       }
       if (group !== undefined && group.replica === part.replica) addRuns(group, part, file, covered, damage);
     }
@@ -491,12 +491,12 @@ async function readKeptFiles(disk: Disk, folder: Folder, identity: Owner): Promi
   for (const [sequence, { committedIn, listed, groups: concerned }] of [...keptWanted].sort((a, b) => b[0] - a[0])) {
     const path = logFilePath(sequence, FileKind.kept);
     if (!keptPaths.has(sequence)) {
-      damage.lost(concerned, `kept file is missing (${path})`);
+      damage.lost(concerned, `compacted log file is missing (${path})`);
       continue;
     }
     const opened = await openLogFile(disk, folder, identity, sequence, FileKind.kept, listed, false);
     if (opened.kind !== 'sound') {
-      damage.lost(concerned, `${opened.kind === 'damaged' ? opened.what : 'kept file is empty'} (${path})`);
+      damage.lost(concerned, `${opened.kind === 'damaged' ? opened.what : 'compacted log file is empty'} (${path})`);
       damage.files.push(path);
       continue;
     }
@@ -595,7 +595,7 @@ function describeDamaged({ group, replica, hardState: { term, vote }, snapshot, 
     repairTo: unknownIndex,
     entries: [],
     // A damaged replica that was erased, and had not received everything again.
-    damage: damage.length > 0 ? damage : ['it was damaged, and is not rebuilt yet'],
+    damage: damage.length > 0 ? damage : ['the rebuild after earlier damage has not finished'],
   };
 }
 

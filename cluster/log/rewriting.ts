@@ -65,4 +65,4 @@ async function makeDurable(disk: Disk, { path, bytes }: LogFile, from: number): 
 }
 
 const changed = ({ path }: LogFile) =>
-  new LogError('failed', 'log file changed while it was read: the disk lost a part of it. Start the node again', path);
+  new LogError('failed', 'log file changed while it was being read: the disk lost part of the file. Restart the node', path);

@@ -106,7 +106,7 @@ function indexRecord(file: LogFile, header: RecordHeader, payload: Buffer | null
     if (error instanceof LogError) return error.detail;
     throw error;
   }
-  return payload === null ? 'a durable record is damaged' : null;
+  return payload === null ? 'a synced record is damaged' : null;
 }
 
 function noteRecord(file: LogFile, header: RecordHeader, payload: Buffer | null, offset: number): void {

@@ -97,17 +97,17 @@ export async function readSnapshotInfo(
   whole.fill(0, 8, 12);
   if (whole.length !== headerBytes + configurationBytes || crc32(whole) !== start.readUInt32LE(8))
     throw damaged('header is damaged');
-  if (start.readUInt16LE(4) !== version) throw new LogError('version', 'snapshot version is not known', path);
+  if (start.readUInt16LE(4) !== version) throw new LogError('version', 'unknown snapshot version', path);
   const view = viewOf(whole);
   const chunkBytes = view.getUint32(32, true);
   if (chunkBytes === 0) throw damaged('header has a chunk size of 0');
   const stateOffset = headerBytes + configurationBytes;
   const trailer = await readBytes(handle, base + bytes - trailerBytes, trailerBytes);
   if (trailer.length < trailerBytes || trailer.readUInt32LE(0) !== trailerMagic)
-    throw damaged('cut off, or its end is damaged');
+    throw damaged('file is truncated, or its trailer is damaged');
   const stateBytes = readU64(viewOf(trailer), 4);
   const chunks = Math.ceil(stateBytes / chunkBytes);
-  if (stateOffset + stateBytes + 4 * chunks + trailerBytes !== bytes) throw damaged('cut off, or its end is damaged');
+  if (stateOffset + stateBytes + 4 * chunks + trailerBytes !== bytes) throw damaged('file is truncated, or its trailer is damaged');
   const meta = {
     index: readU64(view, 16),
     term: readU64(view, 24),

@@ -64,7 +64,7 @@ export async function readStreamHeader(handle: DiskFile, path: string): Promise<
   const view = viewOf(bytes);
   const whole = bytes.length === streamHeaderBytes && view.getUint32(0, true) === magic;
   if (!whole) throw new LogError('invalid', 'not a snapshot stream', path, 0);
-  if (view.getUint16(4, true) !== version) throw new LogError('version', 'snapshot stream version is not known', path);
+  if (view.getUint16(4, true) !== version) throw new LogError('version', 'unknown snapshot stream version', path);
   if (shortChecksum(bytes, 12, streamHeaderBytes, 0) !== view.getUint32(8, true))
     throw new LogError('invalid', 'snapshot stream header is damaged', path, 0);
   return {

@@ -52,7 +52,7 @@ export class Staging implements SnapshotStaging {
   write(offset: number, bytes: Uint8Array, done: (error: Error | null) => void): void {
     if (this.#state !== 'receiving') return done(new LogError('aborted', 'snapshot is not being received'));
     if (offset !== this.#received)
-      return done(new LogError('invalid', `snapshot bytes at ${offset}, expected ${this.#received}`));
+      return done(new LogError('invalid', `received snapshot data at offset ${offset}, expected ${this.#received}`));
     this.#received += bytes.length;
     this.#file.write([bytes], offset, done);
   }

@@ -241,7 +241,7 @@ export class Store implements Log {
     done: (error: Error | null, entries: LogEntry[]) => void,
   ): void {
     const group = this.#groups.get(id);
-    if (group === undefined) return done(new LogError('missing', `group ${id} is not here`), []);
+    if (group === undefined) return done(new LogError('missing', `group ${id} is not on this node`), []);
     this.#reads.entries(group, first, last, bytesMax, done);
   }
 

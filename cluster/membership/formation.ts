@@ -181,7 +181,7 @@ class Forming {
       check: (peer) =>
         nodes.some((known) => known.node === peer.node && known.name === peer.name)
           ? null
-          : `node ${peer.node} (${peer.name}) is not one of the cluster that is being formed`,
+          : `node ${peer.node} (${peer.name}) is not a member of the cluster that is being formed`,
     };
   }
 
@@ -227,7 +227,7 @@ class Forming {
         if (outcome.reason === expectedByCluster && this.#others.length === 0)
           return this.#refuseSecondCluster(connection.remoteAddress);
         if (outcome.reason !== null)
-          report('warn', 'peer refused', { address: connection.remoteAddress, reason: outcome.reason });
+          report('warn', 'peer connection rejected', { address: connection.remoteAddress, reason: outcome.reason });
         return done(null);
       }
       this.#connections.add(connection);
@@ -273,17 +273,17 @@ class Forming {
     const { nodeName } = this.#options;
     const what = this.#prepared === null ? 'is empty' : 'was prepared for another cluster';
     this.#refuse(
-      `node ${nodeName}: its data folder ${what}, but node ${peer.name} belongs to a cluster that exists already (${clusterId}) and ` +
-        `that ${nodeName} was part of. A node that lost its data must not come back under its old name: it could vote against what it has ` +
-        'confirmed. Put the data folder back, or start a node with a new name in its place (warren cluster replace)',
+      `node ${nodeName}: its data directory ${what}, but node ${peer.name} belongs to an existing cluster (${clusterId}) ` +
+        `that ${nodeName} was part of. A node that lost its data must not rejoin under its old name, because its votes could discard ` +
+        'confirmed messages. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
     );
   }
 
   #refuseSecondCluster(caller: string): void {
     const { nodeName } = this.#options;
     this.#refuse(
-      `node ${nodeName} has an empty data folder, but the node at ${caller} expects it as a member of an existing cluster. ` +
-        'Starting would form a second cluster. Put the data folder back, or start a node with a new name in its place (warren cluster replace)',
+      `node ${nodeName} has an empty data directory, but the node at ${caller} expects it to be a member of an existing cluster. ` +
+        'Starting would form a second cluster. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
     );
   }
 

@@ -114,7 +114,7 @@ export function joinCluster(options: JoinOptions, ports: Pick<Ports, 'net' | 'cl
 
 class Asking {
   readonly done: Promise<Membership>;
-  waitingFor = 'no node of the cluster has answered yet';
+  waitingFor = 'no cluster node has responded yet';
   readonly #options: JoinOptions;
   readonly #ports: Pick<Ports, 'net' | 'clock' | 'random'>;
   #finish: (membership: Membership) => void = () => {};
@@ -170,7 +170,7 @@ class Asking {
     this.#negotiation = negotiate(connection, handshake, this.#ports.clock, handshakeMilliseconds, (outcome) => {
       this.#negotiation = null;
       if (outcome.kind === 'open') this.#converse(connection, where, outcome.peer.clusterId);
-      else this.#later(`${where}: ${outcome.reason ?? 'the connection broke'}`);
+      else this.#later(`${where}: ${outcome.reason ?? 'the connection was lost'}`);
     });
   }
 
@@ -183,8 +183,8 @@ class Asking {
       connection.close();
       this.#later(`${where}: ${reason}`);
     };
-    this.#timer = this.#ports.clock.after(answerMilliseconds, () => over('no answer'));
-    connection.onClose = () => over('the connection broke');
+    this.#timer = this.#ports.clock.after(answerMilliseconds, () => over('no response'));
+    connection.onClose = () => over('the connection was lost');
     listenTo(
       connection,
       parseAnswer,
@@ -192,10 +192,10 @@ class Asking {
       (answer) => {
         if (answer.kind === 'refused' && !answer.isFinal) return over(answer.reason);
         if (answer.kind === 'joined' && answer.format.clusterId !== clusterId)
-          return over('answered for another cluster');
+          return over('the response came from another cluster');
         this.end();
         if (answer.kind === 'refused')
-          return this.#fail(new FormationError(`the cluster refuses this node: ${answer.reason}`));
+          return this.#fail(new FormationError(`the cluster rejected this node: ${answer.reason}`));
         const { kind: _, ...membership } = answer;
         this.#finish({ ...membership, uuid: this.#options.uuid });
       },
@@ -216,7 +216,7 @@ class Asking {
   #later(reason: string): void {
     this.#timer?.cancel();
     if (this.#ended) return;
-    if (reason !== this.waitingFor) this.#options.report('warn', 'not let in yet', { reason });
+    if (reason !== this.waitingFor) this.#options.report('warn', 'cannot join the cluster yet', { reason });
     this.waitingFor = reason;
     const { contacts, redialMillisecondsMax } = this.#options;
     this.#timer = this.#ports.clock.after(this.#wait, () => this.#ask());
@@ -296,11 +296,11 @@ export class Door {
     if (request.machineVersion < metadata.machineVersion) return refuse(refusalText(MemberRefusal.oldVersion), true);
     const missing = this.#context.protections.filter((setting) => request.protections?.includes(setting) === false);
     if (missing.length > 0) return refuse(missingProtectionsText(name, missing), true);
-    if (!this.#context.isReady()) return refuse('the node that was asked is not ready itself', false);
+    if (!this.#context.isReady()) return refuse('the contacted node is not ready yet', false);
     const { address, firstProcess } = request;
     // The process waits: the last node of a rolling upgrade may still run the earlier release.
     if (firstProcess !== null && !isInForce('processes', metadata.machineVersion))
-      return refuse(notYetInForce('processes', 'more than one process for a node (node.processes)', metadata), false);
+      return refuse(notYetInForce('processes', 'running more than one process per node (node.processes)', metadata), false);
     const processOf = firstProcess === null ? null : memberNamed(metadata, firstProcess);
     if (processOf === undefined) return refuse(refusalText(MemberRefusal.noFirstProcess), true);
     const former = processOf === null ? undefined : formerProcess(metadata, name, uuid);
@@ -310,9 +310,9 @@ export class Door {
     const joining = { kind: 'joinNode', name, uuid, address, replaces: replaced } as const;
     const command: MetadataCommand = processOf === null ? joining : { ...joining, processOf };
     this.#context.change(command, (result) => {
-      if (result === null) return refuse('the cluster has no majority that could let it in', false);
+      if (result === null) return refuse('the cluster has no quorum, so it cannot add a node', false);
       if (result.code !== ResultCode.ok) return refuse(joinRefusalText(result.value, metadata), true);
-      report('info', 'node joins', { node: result.value, name, replaces: replaced });
+      report('info', 'a node is joining the cluster', { node: result.value, name, replaces: replaced });
       answer(this.#welcome(result.value));
     });
   }
@@ -321,13 +321,13 @@ export class Door {
   async #letGo({ node, name, state }: MemberRecord): Promise<string> {
     const { isUp, leave, report } = this.#context;
     if (state !== 'leaving') {
-      if (isUp(node)) return `${name} still runs with other data: this process waits for its end`;
+      if (isUp(node)) return `${name} is still running with different data: waiting for that process to exit`;
       const problem = await leave(node);
       if (problem !== null)
-        return `the data of ${name} is lost, and it cannot leave the cluster to begin anew: ${problem}`;
-      report('warn', 'the data of a process is lost: it leaves, and joins again without data', { node, name });
+        return `the data of ${name} is lost, and the process cannot leave the cluster in order to rejoin: ${problem}`;
+      report('warn', 'a process has lost its data; it will leave the cluster and rejoin empty', { node, name });
     }
-    return `the data of ${name} is lost: it joins again once other nodes have copies of its replicas`;
+    return `the data of ${name} is lost: the process will rejoin once its replicas have been rebuilt on other nodes`;
   }
 
   #welcome(node: number): Answer {

@@ -26,18 +26,18 @@ export class LeaseReport {
   }
 
   lost(): void {
-    this.#report('info', 'lease on the metadata lost', {});
+    this.#report('info', 'metadata lease lost', {});
     this.#since ??= this.#clock.now();
     if (this.#isTold) this.#timer?.cancel();
     else
       this.#next(tellMilliseconds, () => {
         this.#isTold = true;
-        this.#report('warn', 'lease on the metadata lost, publishers wait', {});
+        this.#report('warn', 'metadata lease lost; publishers are blocked', {});
       });
   }
 
   gained(): void {
-    this.#report('info', 'lease on the metadata held', {});
+    this.#report('info', 'metadata lease acquired', {});
     // The first lease of a process ends no trouble.
     if (this.#since === null) return;
     const seconds = Math.round((this.#clock.now() - this.#since) / 100) / 10;
@@ -48,7 +48,7 @@ export class LeaseReport {
       this.#next(calmMilliseconds, () => {
         this.#since = null;
         this.#isTold = false;
-        this.#report('warn', 'lease on the metadata held again, publishers continue', { seconds });
+        this.#report('warn', 'metadata lease regained; publishers are unblocked', { seconds });
       });
   }
 

@@ -186,7 +186,7 @@ export class LocalOrigin {
   }
 
   fenced(): void {
-    this.#end('this node was declared gone, its sessions end');
+    this.#end('the cluster declared this node unreachable; closing its sessions');
   }
 
   /**
@@ -196,8 +196,8 @@ export class LocalOrigin {
   replicaHalted(group: number): void {
     // The lease ends even while this incarnation is ending: no session may route by metadata that is about to be emptied.
     if (group === metadataGroup) this.#context.lease.ended();
-    if (group === metadataGroup) this.#end('metadata stopped here, the sessions of this node end');
-    if (group === volatileGroupOf(this.#id())) this.#end('the volatile group stopped, the sessions of this node end');
+    if (group === metadataGroup) this.#end('the metadata replica on this node has halted; closing its sessions');
+    if (group === volatileGroupOf(this.#id())) this.#end('the in-memory group of this node has halted; closing its sessions');
   }
 
   /**
@@ -206,7 +206,7 @@ export class LocalOrigin {
    */
   diskHangs(): void {
     this.#diskHangs = true;
-    this.#end('disk does not answer, the sessions of this node end');
+    this.#end('the disk of this node is not responding; closing its sessions');
   }
 
   diskAnswers(): void {
@@ -308,7 +308,7 @@ export class LocalOrigin {
       confirming: (milliseconds) => this.confirmTimes.add(milliseconds),
       congestion: () => this.#feed?.congestionChanged(),
       refused: (refusing, sequence) => {
-        events.log('error', 'a batch was refused as malformed', { group: refusing, sequence });
+        events.log('error', 'a batch was rejected as malformed', { group: refusing, sequence });
         this.fenced();
       },
       dirty: () => {

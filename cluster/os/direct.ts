@@ -102,7 +102,7 @@ class DirectFile implements DiskFile {
   }
 }
 
-const readOnly = () => Object.assign(new Error('file is open for reading'), { code: 'EBADF' });
+const readOnly = () => Object.assign(new Error('file is open read-only'), { code: 'EBADF' });
 
 function refuse(_buffers: readonly Uint8Array[], _offset: number, done: (error: Error | null) => void): void {
   done(readOnly());

@@ -36,7 +36,7 @@ export function createDisk(root: string): Disk {
       const { size, ino, nlink } = fs.fstatSync(descriptor);
       if (mode === 'overwrite' && nlink !== 1) {
         fs.closeSync(descriptor);
-        throw Object.assign(new Error(`${file} has another name`), { code: 'EMLINK' });
+        throw Object.assign(new Error(`${file} has more than one hard link`), { code: 'EMLINK' });
       }
       // A second descriptor, for writes that are durable when they return: this takes one trip through the thread pool instead of two.
       const flag = mode === 'create' || mode === 'overwrite' ? durableWriteFlag(process.platform) : null;
@@ -62,7 +62,7 @@ export function createDisk(root: string): Disk {
       for (const name of names) {
         if ((await fs.promises.stat(name)).nlink > 1) continue;
         await fs.promises.unlink(names[1]);
-        throw Object.assign(new Error('the file system does not count the names of a file'), { code: 'ENOTSUP' });
+        throw Object.assign(new Error('the file system does not report hard link counts'), { code: 'ENOTSUP' });
       }
     },
     async remove(file) {

@@ -129,7 +129,7 @@ export function startListening(server: Server, { host, port, ipv6Only = false }:
       // Accepting failed, because no descriptors are left: the client's connection fails, and open ones continue.
       server.on('error', () => {});
       const bound = server.address();
-      if (bound === null || typeof bound === 'string') throw new Error('a TCP server without a port');
+      if (bound === null || typeof bound === 'string') throw new Error('the TCP server has no port');
       resolve(bound.port);
     });
   });

@@ -35,7 +35,7 @@ export interface PeerNet extends Net {
 /** The first byte of a client that begins with TLS. Nodes without it begin with a letter. */
 const handshakeByte = 0x16;
 const silentMax = 256;
-const plainRefused: PeerProof = { problem: 'connects without TLS (peer.tls.mode is required here)' };
+const plainRefused: PeerProof = { problem: 'the peer connected without TLS, but peer.tls.mode is "required" on this node' };
 
 export function createPeerNet(identity: PeerTls, options: Partial<NetOptions> = {}): PeerNet {
   let tls = identity;
@@ -137,7 +137,7 @@ function secureSocket(
     // Nodes are known by their names, and not by those of their machines.
     checkServerIdentity: () => undefined,
   });
-  const timer = setTimeout(() => secure.destroy(new Error('the TLS handshake took too long')), milliseconds);
+  const timer = setTimeout(() => secure.destroy(new Error('the TLS handshake timed out')), milliseconds);
   const failed = (error: Error) => {
     clearTimeout(timer);
     secure.on('error', () => {});
@@ -157,19 +157,19 @@ const problems: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired',
   CERT_NOT_YET_VALID: 'is not valid yet',
   CERT_REVOKED: 'was revoked',
-  UNABLE_TO_GET_CRL: 'cannot be checked: peer.tls.crl.file lacks the list of its authority',
-  CRL_HAS_EXPIRED: 'cannot be checked: a list in peer.tls.crl.file is out of date',
-  INVALID_PURPOSE: 'is not for both servers and clients',
-  DEPTH_ZERO_SELF_SIGNED_CERT: 'is signed by no authority that counts here',
-  SELF_SIGNED_CERT_IN_CHAIN: 'is signed by no authority that counts here',
-  UNABLE_TO_GET_ISSUER_CERT: 'is signed by no authority that counts here',
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'is signed by no authority that counts here',
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'is signed by no authority that counts here',
+  UNABLE_TO_GET_CRL: 'cannot be checked: peer.tls.crl.file has no revocation list from its CA',
+  CRL_HAS_EXPIRED: 'cannot be checked: a revocation list in peer.tls.crl.file has expired',
+  INVALID_PURPOSE: 'is not valid for both server and client authentication',
+  DEPTH_ZERO_SELF_SIGNED_CERT: 'is not signed by a trusted CA',
+  SELF_SIGNED_CERT_IN_CHAIN: 'is not signed by a trusted CA',
+  UNABLE_TO_GET_ISSUER_CERT: 'is not signed by a trusted CA',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'is not signed by a trusted CA',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'is not signed by a trusted CA',
 };
 
 function proofOf(socket: TLSSocket): PeerProof {
   const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) return { problem: 'shows no certificate' };
+  if (certificate === undefined) return { problem: 'the peer presented no certificate' };
   const subject = certificate.subject.replaceAll('\n', ', ');
   if (socket.authorized)
     return {
@@ -178,5 +178,5 @@ function proofOf(socket: TLSSocket): PeerProof {
     };
   const error: unknown = socket.authorizationError;
   const code = String((error as NodeJS.ErrnoException | null)?.code ?? error);
-  return { problem: `the certificate of ${subject} ${problems[code] ?? `is refused (${code})`}` };
+  return { problem: `the certificate of ${subject} ${problems[code] ?? `was rejected (${code})`}` };
 }

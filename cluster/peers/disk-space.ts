@@ -152,7 +152,7 @@ export class Room {
         this.#looking = false;
         // After a failed check the last state stays: a broken disk shows itself by failing writes.
         if (error.message !== this.#failed)
-          this.#context.report('warn', 'disk space unknown', { error: error.message });
+          this.#context.report('warn', 'cannot determine the free disk space', { error: error.message });
         this.#failed = error.message;
       },
     );
@@ -169,8 +169,8 @@ export class Room {
     if (refuses === this.#refusesStreams) return;
     const { report, changed } = this.#context;
     this.#refusesStreams = refuses;
-    if (refuses) report('warn', 'disk is low for streams: their publishers wait', { free, total });
-    else report('info', 'there is room for streams on the disk again', { free, total });
+    if (refuses) report('warn', 'disk space is too low for streams; stream publishers are blocked', { free, total });
+    else report('info', 'there is enough disk space for streams again', { free, total });
     changed();
     this.#updateLow();
   }
@@ -179,9 +179,9 @@ export class Room {
     const { report, changed } = this.#context;
     if (this.#own === room) return;
     this.#own = room;
-    if (this.#own === 'ok') report('info', 'there is room on the disk again', { free, total });
-    else if (this.#own === 'low') report('warn', 'disk is low: publishers wait', { free, total });
-    else report('error', 'disk is full: no more messages are taken', { free, total });
+    if (this.#own === 'ok') report('info', 'there is enough disk space again', { free, total });
+    else if (this.#own === 'low') report('warn', 'disk space is low; publishers are blocked', { free, total });
+    else report('error', 'the disk is full; no more messages are accepted', { free, total });
     changed();
     this.#updateLow();
   }

@@ -295,7 +295,7 @@ export class Mail {
     return {
       frame: (node, incarnation, lane, kind, body) => {
         if (!this.#receive(node, incarnation, lane, kind, body))
-          events.report('error', 'frame not understood', { peer: node, kind });
+          events.report('error', 'cannot decode a frame from a peer', { peer: node, kind });
       },
       up: (node, incarnation) => {
         if (!this.#peers.up(node, incarnation)) return;
@@ -320,7 +320,7 @@ export class Mail {
         if (this.#peers.dialRefused(node, events.openIncarnation(node))) this.statusChanged();
       },
       drained: () => events.drained(),
-      refused: (address, reason) => events.report('warn', 'peer refused', { address, reason }),
+      refused: (address, reason) => events.report('warn', 'peer connection rejected', { address, reason }),
       checkPeer: (node, name, uuid) => events.checkPeer(node, name, uuid),
       isGone: (node) => events.isGone(node),
       met: (node, name) => events.met(node, name),

@@ -44,7 +44,7 @@ export function matches(text: string, name: string): boolean {
 const reasonOf = ({ message }: Error): string => {
   const reason = message.replace(/^error parsing regexp: /, '');
   const isLook = /\(\?<?[=!]/.test(reason);
-  return isLook ? 'lookahead is only possible right behind a leading ^, and lookbehind is not' : reason;
+  return isLook ? 'lookahead is supported only directly after a leading ^, and lookbehind is not supported' : reason;
 };
 
 const always: Pattern = { matches: () => true };

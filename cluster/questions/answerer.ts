@@ -48,7 +48,7 @@ export class Answerer {
 
   /** Answers questions of this name by `answer` from now on. */
   register(name: string, answer: AnswerQuestion): void {
-    if (this.#functions.has(name)) throw new Error(`questions named ${name} are answered already`);
+    if (this.#functions.has(name)) throw new Error(`RPC ${name} already has a handler`);
     this.#functions.set(name, answer);
   }
 
@@ -60,7 +60,7 @@ export class Answerer {
       const value = await answer(JSON.parse(body.toString('utf8')));
       const bytes = Buffer.from(JSON.stringify(value ?? null), 'utf8');
       if (bytes.length <= limits.answerBytesMax) return { outcome: 'answered', bytes };
-      report('warn', 'answer over the limit', { question: name, bytes: bytes.length });
+      report('warn', 'an RPC response exceeds the size limit', { question: name, bytes: bytes.length });
       return { outcome: 'tooLarge', bytes: nothing };
     } catch (error) {
       failed('questions', error, { question: name });

@@ -67,9 +67,9 @@ export class Questions {
     const { node: self, clock, limits, peers } = this.#context;
     const bytes = Buffer.from(JSON.stringify(body ?? null), 'utf8');
     if (bytes.length > limits.pieceBytes)
-      throw new RangeError(`question ${name} has ${bytes.length} bytes, ${limits.pieceBytes} are allowed`);
+      throw new RangeError(`RPC request ${name} is ${bytes.length} bytes; the limit is ${limits.pieceBytes}`);
     if (Buffer.byteLength(name) > nameBytesMax)
-      throw new RangeError(`the name of a question has over ${nameBytesMax} bytes`);
+      throw new RangeError(`the RPC name is longer than ${nameBytesMax} bytes`);
     const until = clock.now() + milliseconds;
     const all = new Set(nodes ?? [self, ...Array.from(peers.all(), ({ node }) => node)]);
     const replies = [...all]

@@ -71,7 +71,7 @@ export class Rebuilds {
     if (problem === null) return void this.#waiting.delete(group);
     if (this.#waiting.get(group) === problem) return;
     this.#waiting.set(group, problem);
-    this.#context.report('warn', 'a damaged replica waits to be built anew', { group, reason: problem });
+    this.#context.report('warn', 'a damaged replica is waiting to be rebuilt', { group, reason: problem });
   }
 
   /** True while the old replica is being erased. */
@@ -101,7 +101,7 @@ export class Rebuilds {
   repaired({ id }: Replica): void {
     const { log, report, fatal } = this.#context;
     log.repaired(id).then(
-      () => report('info', 'a replica was built anew', { group: id }),
+      () => report('info', 'a replica was rebuilt', { group: id }),
       (error: Error) => {
         // This process is stopping; the next one detects the repaired replica again.
         if (!isLogClosed(error)) fatal(error);
@@ -115,10 +115,10 @@ export class Rebuilds {
     if (group === undefined) return `this node has no replica of group ${id}`;
     if (isVolatileGroup(id)) return `group ${id} has no other replica`;
     if (this.#running.has(id)) return `group ${id} is already being rebuilt`;
-    if (group.halted === null && group.raft.role === 'leader') return `this node leads group ${id}`;
+    if (group.halted === null && group.raft.role === 'leader') return `this node is the leader of group ${id}`;
     const leader = leaderOf(id);
-    if (leader === 0 || leader === node) return `no other node is known to lead group ${id}`;
-    return reaches(leader) ? null : `node ${leader}, which leads group ${id}, cannot be reached`;
+    if (leader === 0 || leader === node) return `group ${id} has no known leader on another node`;
+    return reaches(leader) ? null : `node ${leader}, the leader of group ${id}, cannot be reached`;
   }
 
   /**
@@ -137,7 +137,7 @@ export class Rebuilds {
     for (const other of others)
       for (const member of statusOf(other)?.members ?? []) if (member !== node) others.add(member);
     const isTold = (statusOf(leader)?.members.length ?? 0) > 0;
-    return isTold ? [...others] : `node ${leader} has not reported yet which nodes have the metadata`;
+    return isTold ? [...others] : `node ${leader} has not yet reported which nodes have metadata replicas`;
   }
 
   #problemWith(id: number, others: readonly number[]): string | null {
@@ -147,7 +147,7 @@ export class Rebuilds {
     if (away !== undefined) return `node ${away}, which also has a replica of group ${id}, cannot be reached`;
     const isUnknown = groups.get(id)!.acknowledgedTo === unknownIndex;
     const silent = isUnknown ? others.find((other) => this.#termOf(other, id) === null) : undefined;
-    return silent === undefined ? null : `node ${silent} has not reported yet which term group ${id} is in`;
+    return silent === undefined ? null : `node ${silent} has not yet reported the current term of group ${id}`;
   }
 
   #termOf(node: number, id: number): number | null {
@@ -168,9 +168,9 @@ export class Rebuilds {
   async #replace(old: Replica, others: readonly number[]): Promise<void> {
     const { id, machine } = old;
     const { log, groups, groupHost, report } = this.#context;
-    report('warn', 'a replica is built anew', { group: id, applied: old.appliedIndex });
+    report('warn', 'rebuilding a replica', { group: id, applied: old.appliedIndex });
     // From here on the old replica sends nothing, and sessions read the group on another node.
-    old.halt(new Error('is being rebuilt'));
+    old.halt(new Error('the replica is being rebuilt'));
     const repairTo = old.acknowledgedTo;
     const known = old.raft.status();
     const isUnknown = repairTo === unknownIndex;

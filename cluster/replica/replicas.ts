@@ -252,7 +252,7 @@ export class Replicas {
     const machine = this.createMachine(id);
     this.#busy.add(id);
     let problem: Error | null = null;
-    if (damage.length > 0) problem = new LogError('corrupt', `it is damaged: ${damage.join('; ')}`);
+    if (damage.length > 0) problem = new LogError('corrupt', `the replica is damaged: ${damage.join('; ')}`);
     if (snapshot.index > 0) problem ??= await restoreMachine(log, id, machine, snapshot.index);
     this.#busy.delete(id);
     // This process is stopping.
@@ -282,7 +282,7 @@ export class Replicas {
     const { report, changed } = this.#context;
     const restored = { ...emptyReplica(this.beginning(id)), hardState: { term, vote, commit: 0 }, repairTo };
     const group = new Replica(id, this.createMachine(id), restored, this.#groupHost, Number.POSITIVE_INFINITY);
-    report('info', 'a replica begins here', { group: id });
+    report('info', 'creating a replica on this node', { group: id });
     this.#enter(group);
     changed(group);
     this.#groupHost.dirty(group);
@@ -293,7 +293,7 @@ export class Replicas {
   #beginAnew(id: number): void {
     this.#context.log.createGroup(id, this.#context.options.node, this.beginning(id));
     const group = this.#begin(id, { term: 0, vote: 0, repairTo: unknownIndex });
-    group.halt(new LogError('corrupt', 'the log was damaged, and may have lost it'));
+    group.halt(new LogError('corrupt', 'the log was damaged, and this replica may have been lost'));
   }
 
   // ---- removing replicas ----
@@ -304,8 +304,8 @@ export class Replicas {
     const isDropped = this.metadata.isDropped(id);
     if ((raft.role === 'leader' && !isDropped) || isRebuilding(id) || isVolatileGroup(id)) return;
     const event = isDropped
-      ? 'a group was dropped, and its replica is erased'
-      : 'a replica has moved away, what is here of it is dropped';
+      ? 'a Raft group was removed; deleting its replica'
+      : 'a replica has moved to another node; deleting the local copy';
     report('info', event, { group: id });
     this.groups.delete(id);
     this.shards.delete(id);

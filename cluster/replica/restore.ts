@@ -9,7 +9,7 @@ export async function restoreMachine(log: Log, group: number, machine: Machine, 
   try {
     const restoring = machine.restoring();
     const meta = await log.loadSnapshot(group, restoring);
-    if (meta?.index !== index) return new LogError('corrupt', `the snapshot at ${index} is missing`);
+    if (meta?.index !== index) return new LogError('corrupt', `the snapshot at index ${index} is missing`);
     restoring.finish();
     return null;
   } catch (error) {

@@ -231,7 +231,7 @@ export class Keeper {
     if (this.#isStopped) return;
     const { report, failed, fatal } = this.#context;
     if (error instanceof StillShared) return this.#setbacks.postponed(nameOf(work, segment));
-    if (isWithoutRoom(error)) report('warn', 'no room to copy streams', { error: error.message });
+    if (isWithoutRoom(error)) report('warn', 'not enough disk space to copy stream records', { error: error.message });
     if (error instanceof LogError || error instanceof Unavailable || isWithoutRoom(error))
       return this.#setbacks.postponed(work);
     this.#setbacks.failed(nameOf(work, segment));
@@ -266,7 +266,7 @@ export class Keeper {
     if (!segments.has({ group: group.id, range: closed.number }))
       await this.#write(waiting, work).catch((error: Error) => {
         if (!(error instanceof CannotLink)) throw error;
-        report('info', 'busy streams are written twice, because the file system makes no hard links', {
+        report('info', 'busy streams are written twice, because the file system does not support hard links', {
           error: error.message,
         });
         return this.#write(waiting, work);
@@ -318,7 +318,7 @@ export class Keeper {
     if (isOffered && (await this.isPackingFirst(machine.ranges.get(id.range)!.totalBytes))) throw new StillShared();
     const answers = await Promise.all(holders.map((node) => holds(node, id, false)));
     const mayHave = holders.filter((_, at) => answers[at] === null);
-    let problem = 'they do not answer';
+    let problem = 'the other replicas are not responding';
     // Retention or compaction may remove the range at any time.
     const isGone = () => machine.ranges.get(id.range) === undefined;
     for (const node of holders.filter((_, at) => answers[at] === true)) {
@@ -328,7 +328,7 @@ export class Keeper {
         this.#missing.delete(id);
         // Compaction makes each replica copy ranges.
         if (machine.ranges.get(id.range)?.isClean === true) return;
-        return report('info', 'records of streams were copied from another node', { ...id, node });
+        return report('info', 'stream records were copied from another node', { ...id, node });
       }
       if (isGone()) break;
       // The other node may notice only now that its segment is damaged.
@@ -338,10 +338,10 @@ export class Keeper {
     }
     if (isGone()) return this.#missing.delete(id);
     // The ranges that an offered one is to replace have its records, too.
-    if (machine.offer?.number === id.range) throw new Unavailable('the leader does not have it');
+    if (machine.offer?.number === id.range) throw new Unavailable('the leader does not have the segment');
     if (!this.#missing.add(id, mayHave, clock.now())) return;
-    if (mayHave.length === 0) report('error', 'records of streams are lost: no node has them', { ...id });
-    else report('warn', 'records of streams are missing here', { ...id, mayBeAt: mayHave.join(' '), problem });
+    if (mayHave.length === 0) report('error', 'stream records are lost: no node has them', { ...id });
+    else report('warn', 'stream records are missing on this node', { ...id, mayBeAt: mayHave.join(' '), problem });
   }
 
   /** Null, or why this node's segment cannot be taken. */
@@ -351,7 +351,7 @@ export class Keeper {
     const check = new RangeCheck(machine.neededParts(machine.ranges.get(range)!));
     const next = async (at: number) => {
       const bytes = await fetchBytes(node, group, range, at, pieceBytes);
-      if (bytes === null) throw new Unavailable(`node ${node} does not have it`);
+      if (bytes === null) throw new Unavailable(`node ${node} does not have the segment`);
       if (bytes.length > 0) await work.rest({ milliseconds: atRate(bytes.length, repairBytesPerSecond) });
       return bytes;
     };
@@ -470,7 +470,7 @@ export class Keeper {
         ends.set(row.uid, endOf(row));
         if (filler.isFull) return filler.flush().then(() => work.rest());
       });
-      if (read === null) throw new Unavailable('it was found damaged');
+      if (read === null) throw new Unavailable('the segment is damaged');
       // After a restart the state may still have a part that an earlier rewrite has left out.
       for (const [uid, end] of ends) assert(end === endOf(parts.get(uid)!), 'a rewritten part lacks records');
     });

@@ -112,7 +112,7 @@ export class LocalReader {
         else take(lent === null ? new HeldRecords().add(records).records : records);
       },
       (error: Error) => {
-        this.#context.report('error', 'records of streams cannot be read here', { ...id, error: error.message });
+        this.#context.report('error', 'cannot read stream records on this node', { ...id, error: error.message });
         take('unknown');
       },
     );

@@ -25,18 +25,18 @@ export class RangeCheck {
     }
     const sum = this.#sum;
     block.eachRecord(0, (record) => {
-      if (record.offset < sum.next) throw new SegmentError(`record ${record.offset} of stream ${uid} is out of place`);
+      if (record.offset < sum.next) throw new SegmentError(`record ${record.offset} of stream ${uid} is out of order`);
       sum.add(record);
     });
     if (sum.next < endOf(part)) return;
     if (sum.next > endOf(part) || sum.sum !== part.sum)
-      throw new SegmentError(`the records of stream ${uid} are not those that were confirmed`);
+      throw new SegmentError(`the records of stream ${uid} differ from the confirmed records`);
     this.#left.delete(uid);
   }
 
   /** All blocks were read. */
   end(): void {
     const [uid] = this.#left.keys();
-    if (uid !== undefined) throw new SegmentError(`it lacks records of stream ${uid}`);
+    if (uid !== undefined) throw new SegmentError(`the segment is missing records of stream ${uid}`);
   }
 }

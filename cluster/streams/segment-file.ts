@@ -68,7 +68,7 @@ export async function readSegment(
   id: SegmentId,
   openLink: OpenLink = () => missing(aLogFile),
 ): Promise<SegmentFile> {
-  if (size < headerBytes + trailerBytes) throw new SegmentError('it is too short');
+  if (size < headerBytes + trailerBytes) throw new SegmentError('the segment file is too short');
   const format = checkHeader(await readPart(file, 0, headerBytes), id);
   const found = decodeTrailer(await readPart(file, size - trailerBytes, trailerBytes), size, id, format);
   const index = new SegmentIndex(await readPart(file, found.place, size - trailerBytes - found.place), found, format);
@@ -121,7 +121,7 @@ export class SegmentFile {
     const found: Buffer[] = [];
     for (const { link, place, end, pieces: inside } of stretchesOf(placed)) {
       const read = await readPart(sources.get(link)!.file, place, end - place, allocate);
-      if (read.length < end - place) throw new SegmentError('it ends too early');
+      if (read.length < end - place) throw new SegmentError('the segment data is truncated');
       for (const piece of inside) found.push(read.subarray(piece.place - place, piece.place - place + piece.length));
     }
     return found;
@@ -276,7 +276,7 @@ function stretchesOf(pieces: readonly FilePiece[]): Stretch[] {
 export const gapBefore = (piece: FilePiece, link: number, end: number): number =>
   piece.link === link && piece.place >= end ? Math.min(seekBytes, piece.place - end) : seekBytes;
 
-const aLogFile = 'a log file with its records';
+const aLogFile = 'a log file that contains records of the segment';
 const missing = (what: string): Promise<never> => Promise.reject(new SegmentError(`${what} is missing`));
 
 /** A segment that the disk cannot read is as damaged as one with wrong bytes. */

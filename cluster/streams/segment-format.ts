@@ -95,13 +95,13 @@ export function encodeHeader({ group, range }: SegmentId, format: SegmentFormat 
 export function checkHeader(bytes: Buffer, { group, range }: SegmentId): SegmentFormat {
   const view = viewOf(bytes);
   if (bytes.length < headerBytes || view.getUint32(0, true) !== segmentMagic)
-    throw new SegmentError('it is not a segment');
+    throw new SegmentError('the file is not a segment');
   const isWhole = view.getUint32(60, true) === crc32(bytes.subarray(0, 60));
   if (!isWhole || view.getUint32(8, true) !== group || view.getUint32(12, true) !== range)
-    throw new SegmentError('its header is damaged');
+    throw new SegmentError('the segment header is damaged');
   const format = view.getUint16(4, true);
   if ((format !== 1 && format !== 2) || view.getUint16(6, true) !== 0)
-    throw new SegmentError('a later version has written it');
+    throw new SegmentError('the segment was written by a newer version of Warren');
   return format;
 }
 
@@ -166,10 +166,10 @@ export function decodeTrailer(
     view.getUint32(24, true) === crc32(bytes.subarray(0, 24)) &&
     view.getUint32(16, true) === group &&
     view.getUint32(20, true) === range;
-  if (!isWhole) throw new SegmentError('its end is damaged');
+  if (!isWhole) throw new SegmentError('the segment trailer is damaged');
   const [place, rows] = [readU64(view, 0), view.getUint32(8, true)];
   const piecesBytes = size - trailerBytes - rows * rowBytes[format] - place;
-  if (format === 1 ? piecesBytes !== 0 : piecesBytes < 0) throw new SegmentError('it is not as long as it was');
+  if (format === 1 ? piecesBytes !== 0 : piecesBytes < 0) throw new SegmentError('the segment file has the wrong length');
   return { place, rows, sum: view.getUint32(12, true) };
 }
 
@@ -182,7 +182,7 @@ export class SegmentIndex {
   readonly #format: SegmentFormat;
 
   constructor(bytes: Buffer, { rows, sum }: IndexPlace, format: SegmentFormat) {
-    if (crc32(bytes) !== sum) throw new SegmentError('its index is damaged');
+    if (crc32(bytes) !== sum) throw new SegmentError('the segment index is damaged');
     this.length = rows;
     this.sum = sum;
     this.#view = viewOf(bytes);
@@ -401,17 +401,17 @@ const readBigEndian = (view: DataView, at: number): number =>
 export function checkIdentity(bytes: Buffer, at: number, { first, sum }: BlockRow): void {
   const view = viewOf(bytes);
   if (readBigEndian(view, at) !== first || view.getUint32(at + 17) !== sum)
-    throw new SegmentError('a block is not where the index says');
+    throw new SegmentError('a block is not at its indexed position');
 }
 
 /** Returns the end of the block at `at`. Throws if the block is damaged. */
 export function checkBlock(bytes: Buffer, at: number): number {
   const view = viewOf(bytes);
   const end = at + blockHeadBytes <= bytes.length ? at + 12 + view.getInt32(at + 8) : 0;
-  if (end < at + blockHeadBytes || end > bytes.length) throw new SegmentError('a block has a wrong length');
+  if (end < at + blockHeadBytes || end > bytes.length) throw new SegmentError('a block has an invalid length');
   if (view.getUint32(at + 17) !== crc32(bytes.subarray(at + checkedFrom, end)))
     throw new SegmentError('a block is damaged');
-  if (view.getUint8(at + 16) !== amqpMagic) throw new SegmentError('a later version has written a block');
+  if (view.getUint8(at + 16) !== amqpMagic) throw new SegmentError('a block was written by a newer version of Warren');
   return end;
 }
 
@@ -427,7 +427,7 @@ export function readBlock(bytes: Buffer, at: number, from: number, take: (record
   let offset = readBigEndian(view, at);
   for (let record = at + blockHeadBytes; record < end;) {
     const next = record + view.getUint32(record, true);
-    if (next <= record || next > end) throw new SegmentError('a record has a wrong length');
+    if (next <= record || next > end) throw new SegmentError('a record has an invalid length');
     const beforeBytes = view.getUint32(record + 16, true);
     const keyStart = record + recordHeadBytes + beforeBytes;
     const propertiesStart = keyStart + view.getUint16(record + 8, true);

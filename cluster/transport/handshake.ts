@@ -114,7 +114,7 @@ export function createDialHandshake(
       if (message.kind === 'refused') return message;
       if (introduced === null) {
         const their = message.type === MessageKind.introduction ? decodeIntroduction(message.body) : null;
-        if (their === null) return refuse('not the introduction of a peer');
+        if (their === null) return refuse('invalid peer handshake');
         const reason = checkIntroduction(their, party.self) ?? checkDialled(their, lane, expected);
         if (reason !== null) return refuse(reason);
         if (isFormation(their.identity.clusterId) && !isFormation(party.self.clusterId))
@@ -148,11 +148,11 @@ export function createAcceptHandshake(party: HandshakeParty): Handshake {
       if (message.kind === 'refused') return message;
       if (introduced === null) {
         const their = message.type === MessageKind.introduction ? decodeIntroduction(message.body) : null;
-        if (their === null) return refuse('not the introduction of a peer');
+        if (their === null) return refuse('invalid peer handshake');
         const reason = checkIntroduction(their, party.self);
         if (reason !== null) return refuse(reason);
         if (isJoining(their.identity.clusterId) && party.secret === '')
-          return refuse('has no cluster.secret, without which no node can join');
+          return refuse('no cluster.secret is set, so no node can join');
         const ours = encodeIntroduction(party, their.lane, their.identity.node);
         introduced = { their, theirs: message.body, ours };
         return { kind: 'send', bytes: encodeMessage(MessageKind.introduction, ours) };
@@ -178,7 +178,7 @@ export function createAcceptHandshake(party: HandshakeParty): Handshake {
 
 /** The rejection that a member of a cluster sends to a node which has the expected name and number, but no data. Earlier releases send the same text. */
 const emptyFolder = 'has an empty data folder';
-export const expectedByCluster = `refused by the other side: ${emptyFolder}`;
+export const expectedByCluster = `rejected by the peer: ${emptyFolder}`;
 
 /** True for a node that is being formed and has its UUID on disk. It will soon learn that the others have theirs. */
 export const isPrepared = ({ uuid }: Identity): boolean => uuid !== '';
@@ -201,7 +201,7 @@ function refuseLeftNode(secret: string, { node, name }: Identity, dialler: Buffe
 function checkGone(party: HandshakeParty, body: Buffer, dialler: Buffer, acceptor: Buffer): HandshakeStep {
   const proof = prove(party.secret, 'gone', dialler, acceptor);
   if (!isEqual(body.subarray(0, proofBytes), proof)) return refuse('wrong cluster secret');
-  const reason = `refused by the other side: ${printable(body.subarray(proofBytes))}`;
+  const reason = `rejected by the peer: ${printable(body.subarray(proofBytes))}`;
   return { kind: 'refused', reason, bytes: null, isGone: true };
 }
 
@@ -209,18 +209,18 @@ function checkGone(party: HandshakeParty, body: Buffer, dialler: Buffer, accepto
 function checkIntroduction(their: Introduction, self: Identity): string | null {
   const { min, max } = handshakeVersions;
   if (their.versionMin > max || their.versionMax < min)
-    return `no common version: ${their.versionMin} to ${their.versionMax} offered, ${min} to ${max} known`;
+    return `no common protocol version: ${their.versionMin} to ${their.versionMax} offered, ${min} to ${max} supported`;
   if (isJoining(their.identity.clusterId) || isJoining(self.clusterId)) return checkJoining(their.identity, self);
   if (isForeign(their.identity, self)) return their.target === self.node ? null : otherCluster;
   const ids = [their.identity.clusterId, self.clusterId];
   if (ids[0] !== ids[1] && ids.every(isFormation))
-    return 'has other settings for the cluster: its name, or the list of nodes';
-  if (their.target !== self.node) return `node ${their.target} is not here, this is node ${self.node}`;
-  if (their.identity.node === self.node) return `claims to be node ${self.node} as well`;
+    return 'the nodes have different settings for the cluster name or the node list';
+  if (their.target !== self.node) return `a connection for node ${their.target} reached node ${self.node}`;
+  if (their.identity.node === self.node) return `both nodes claim to be node ${self.node}`;
   return null;
 }
 
-const otherCluster = 'belongs to another cluster';
+const otherCluster = 'the nodes belong to different clusters';
 
 /** True if the nodes are members of different clusters. A node without a cluster may learn that others have one, and decides what follows from that. */
 const isForeign = ({ clusterId: their }: Identity, { clusterId: own }: Identity): boolean =>
@@ -228,8 +228,8 @@ const isForeign = ({ clusterId: their }: Identity, { clusterId: own }: Identity)
 
 /** One side asks to join. Whether it may is decided after the handshake (`joining.ts`). */
 function checkJoining(their: Identity, self: Identity): string | null {
-  if (isFormation(their.clusterId) || isFormation(self.clusterId)) return 'its cluster is not formed yet';
-  return isJoining(their.clusterId) && isJoining(self.clusterId) ? 'is about to join a cluster itself' : null;
+  if (isFormation(their.clusterId) || isFormation(self.clusterId)) return 'the cluster has not formed yet';
+  return isJoining(their.clusterId) && isJoining(self.clusterId) ? 'both nodes are waiting to join a cluster' : null;
 }
 
 function checkDialled(
@@ -239,8 +239,8 @@ function checkDialled(
 ): string | null {
   const { node, name } = their.identity;
   if (expected !== null && (node !== expected.node || name !== expected.name))
-    return `node ${node} (${name}) answered where node ${expected.node} (${expected.name}) should be`;
-  return their.lane === lane ? null : 'answered for another lane';
+    return `node ${node} (${name}) responded at the address of node ${expected.node} (${expected.name})`;
+  return their.lane === lane ? null : 'the handshake response is for a different lane';
 }
 
 function prove(secret: string, role: 'dialler' | 'acceptor' | 'gone', dialler: Buffer, acceptor: Buffer): Buffer {
@@ -275,7 +275,7 @@ function encodeIntroduction(party: HandshakeParty, lane: Lane, target: number): 
 
 function encodeText(text: string): Buffer {
   const bytes = Buffer.from(text, 'utf8');
-  if (bytes.length > 255) throw new Error(`an identity's text has at most 255 bytes, not ${bytes.length}`);
+  if (bytes.length > 255) throw new Error(`a node identity field is ${bytes.length} bytes; the limit is 255`);
   return Buffer.concat([Buffer.from([bytes.length]), bytes]);
 }
 
@@ -321,13 +321,13 @@ class MessageReader {
     const type = bytes[4]!;
     const body = bytes.subarray(messageHeaderBytes, end);
     if (type !== MessageKind.refusal) return { kind: 'message', type, body };
-    return { kind: 'refused', reason: `refused by the other side: ${printable(body)}`, bytes: null };
+    return { kind: 'refused', reason: `rejected by the peer: ${printable(body)}`, bytes: null };
   }
 }
 
 /** A sender that does not use this protocol gets no answer. */
 function refuseProtocol(): Message {
-  return { kind: 'refused', reason: 'does not speak the protocol of peers', bytes: null };
+  return { kind: 'refused', reason: 'the remote side does not use the Warren peer protocol', bytes: null };
 }
 
 /** Makes a text of another node safe for the log: short, without control characters. */

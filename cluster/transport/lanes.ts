@@ -44,7 +44,7 @@ export class OutgoingLane {
     this.#bytesMax = Math.max(2 * frameBytesMax, laneBytesMin);
     connection.onData = (chunk) => {
       this.#silentTicks = 0;
-      if (chunk.some((byte) => byte !== aliveByte)) this.#break('sent frames on a lane that it did not dial');
+      if (chunk.some((byte) => byte !== aliveByte)) this.#break('the peer sent frames on a connection that it did not open');
     };
     connection.onDrain = () => this.#tellDrained();
     connection.onClose = () => this.#break(null);
@@ -79,7 +79,7 @@ export class OutgoingLane {
   }
 
   tick(): void {
-    if (++this.#silentTicks > silentTicksMax) return this.#break('nothing was heard for too long');
+    if (++this.#silentTicks > silentTicksMax) return this.#break('the peer heartbeat timed out');
     if (this.#full && 2 * this.bufferedBytes <= this.#bytesMax) this.#tellDrained();
     if (!this.#sentSinceTick && this.bufferedBytes === 0) {
       this.#writer.add(pingKind, [], 0);
@@ -140,7 +140,7 @@ export class IncomingLane {
     });
     connection.onData = (chunk) => {
       this.#heardSinceTick = true;
-      if (!this.#reader.read(chunk)) this.#break('sent a frame over the limit');
+      if (!this.#reader.read(chunk)) this.#break('the peer sent a frame that exceeds the size limit');
     };
     connection.onClose = () => this.#break(null);
   }
@@ -150,7 +150,7 @@ export class IncomingLane {
       this.#silentTicks = 0;
       this.#heardSinceTick = false;
       this.#connection.write([Buffer.from([aliveByte])]);
-    } else if (++this.#silentTicks > silentTicksMax) this.#break('nothing was heard for too long');
+    } else if (++this.#silentTicks > silentTicksMax) this.#break('the peer heartbeat timed out');
   }
 
   close(): void {

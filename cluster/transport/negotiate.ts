@@ -35,7 +35,7 @@ export function negotiate(
   let isOver = false;
   let isByCertificate = false;
   // Nothing is sent then: the other side may have opened the lane, and would take the text for a frame.
-  const timer = clock.after(milliseconds, () => take({ ...refuse('handshake took too long'), bytes: null }));
+  const timer = clock.after(milliseconds, () => take({ ...refuse('the handshake timed out'), bytes: null }));
 
   function end(): void {
     isOver = true;
@@ -81,5 +81,5 @@ export function negotiate(
 
 function nameProblem({ proof }: Connection, { name }: Identity): string | null {
   if (!proof || 'problem' in proof || proof.isFor(name.replace(/\/\d+$/, ''))) return null;
-  return `the certificate of ${proof.subject} is not for node ${name}`;
+  return `the certificate of ${proof.subject} is not valid for node ${name}`;
 }

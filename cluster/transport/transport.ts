@@ -83,7 +83,7 @@ class PeerTransport implements Transport {
     const others = peers.filter(({ node }) => node !== this.#options.node);
     // A single node needs no secret: it has no peers, and refuses every caller.
     if (this.#options.secret === '' && others.length > 0)
-      throw new Error('a transport between nodes needs the secret of the cluster');
+      throw new Error('connections between nodes require a cluster secret');
     for (const [node, peer] of this.#peers) {
       if (others.some((other) => other.node === node)) continue;
       this.#peers.delete(node);
@@ -170,7 +170,7 @@ class PeerTransport implements Transport {
         // The caller now knows that there is a cluster; see `formation.ts`.
         connection.close();
         if (!isPrepared(outcome.peer))
-          this.#refused(connection.remoteAddress, `node ${outcome.peer.name} has an empty data folder`);
+          this.#refused(connection.remoteAddress, `node ${outcome.peer.name} has an empty data directory`);
       } else if (outcome.kind === 'open')
         this.#peers.get(outcome.peer.node)!.addIncoming(connection, outcome.lane, outcome.peer);
       else if (outcome.reason !== null) this.#refused(connection.remoteAddress, outcome.reason);
@@ -193,10 +193,10 @@ class PeerTransport implements Transport {
   /** Why this identity is refused; null if it is accepted. Stores nothing. */
   #check({ node, name, uuid, incarnation }: Identity): string | null {
     const peer = this.#peers.get(node);
-    if (peer === undefined) return `node ${node} is not known here`;
+    if (peer === undefined) return `node ${node} is not a known cluster member`;
     if (peer.address.name !== name) return `node ${node} is known as ${peer.address.name}, not ${name}`;
     if (incarnation < peer.incarnation)
-      return `incarnation ${incarnation} of node ${node} is older than ${peer.incarnation}: its folder is an old copy, so a new node must replace it`;
+      return `incarnation ${incarnation} of node ${node} is older than ${peer.incarnation}: its data directory is an old copy, so a new node must replace it`;
     return this.#events.checkPeer(node, name, uuid, incarnation);
   }
 

@@ -19,7 +19,7 @@ export function createNeighbours({ context, parts, gone }: Wiring): Neighbours {
     metadata: replicas.metadata,
     peers,
     connect: (addresses) => parts.mail.setPeers(addresses),
-    gone: () => gone('by decision of the metadata'),
+    gone: () => gone('according to the cluster metadata'),
   });
 }
 
