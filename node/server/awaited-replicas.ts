@@ -32,7 +32,7 @@ export class NewNode {
     if (status.placements.some(({ leader }) => leader === 0)) this.#leaderlessAt = now;
     const wait = now - this.#leaderlessAt < calmMilliseconds ? electionMilliseconds : calmMilliseconds;
     this.#isSettled = this.#calmSince !== null && now - this.#calmSince >= wait;
-    return this.#isSettled ? null : (awaited ?? 'this node is new, and waits for the plan of its replicas');
+    return this.#isSettled ? null : (awaited ?? 'this node is new and is waiting for replicas to be assigned to it');
   }
 }
 
@@ -60,7 +60,7 @@ export function awaitedReplicas(status: Status, beganEmpty: boolean): string | n
     return takesReplicas && living < replicasWanted;
   });
   if (awaited.length > 0)
-    return `this node is new, and ${awaited.length} of ${placements.length} shards wait for a replica`;
+    return `this node is new, and replicas are still pending for ${awaited.length} of ${placements.length} shards`;
   // The next move may be one to this node. But one that began with replicas may have joined long ago, and must not wait for others.
   const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
   const isMoving = ({ voters, target, leader }: Status['placements'][number]) =>
@@ -70,6 +70,6 @@ export function awaitedReplicas(status: Status, beganEmpty: boolean): string | n
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);
   return canLeave && nodes.some((one) => isLost(one.node))
-    ? 'this node is new, and a lost node has not left yet'
+    ? 'this node is new, and a lost node has not left the cluster yet'
     : null;
 }

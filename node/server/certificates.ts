@@ -19,7 +19,7 @@ export function readCertificates(bytes: Buffer): Read<X509Certificate[]> {
     try {
       certificates.push(new X509Certificate(der));
     } catch (error) {
-      const which = blocks.length > 1 ? `certificate ${at + 1} of it is damaged` : 'is no certificate in PEM or DER';
+      const which = blocks.length > 1 ? `certificate ${at + 1} in the file is damaged` : 'is not a PEM or DER certificate';
       return fail(`${which} (${(error as Error).message})${containerHint(bytes)}`);
     }
   }
@@ -29,10 +29,10 @@ export function readCertificates(bytes: Buffer): Read<X509Certificate[]> {
 /** Files of Windows and Java that hold certificates within another format. */
 function containerHint(bytes: Buffer): string {
   const isPkcs12 = bytes[0] === 0x30 && bytes.subarray(0, 8).includes(Buffer.from([2, 1, 3]));
-  if (isPkcs12) return ': it is PKCS#12. "openssl pkcs12 -in FILE -nodes -out FILE.pem" writes PEM';
+  if (isPkcs12) return ': the file is in PKCS#12 format. Convert it with "openssl pkcs12 -in FILE -nodes -out FILE.pem"';
   const signed = Buffer.from('06092a864886f70d010702', 'hex');
   const isPkcs7 = bytes.includes('-----BEGIN PKCS7-----') || bytes.subarray(0, 32).includes(signed);
-  return isPkcs7 ? ': it is PKCS#7. "openssl pkcs7 -print_certs -in FILE -out FILE.pem" writes PEM' : '';
+  return isPkcs7 ? ': the file is in PKCS#7 format. Convert it with "openssl pkcs7 -print_certs -in FILE -out FILE.pem"' : '';
 }
 
 /** Returns all lists of revoked certificates of a file in PEM, at least one. */
@@ -40,12 +40,12 @@ export function readRevocations(bytes: Buffer): Read<string[]> {
   const lists = bytes.toString('latin1').match(/-----BEGIN X509 CRL-----[^-]*-----END X509 CRL-----/g) ?? [];
   if (lists.length === 0)
     return fail(
-      'has no list of revoked certificates in PEM. "openssl crl -inform DER -in FILE -out FILE.pem" writes one',
+      'contains no PEM certificate revocation list. Convert a DER file with "openssl crl -inform DER -in FILE -out FILE.pem"',
     );
   try {
     createSecureContext({ crl: [...lists] });
   } catch (error) {
-    return fail(`has a damaged list (${(error as Error).message})`);
+    return fail(`contains a damaged revocation list (${(error as Error).message})`);
   }
   return { ok: true, value: [...lists] };
 }
@@ -65,11 +65,11 @@ export function readKey(bytes: Buffer, passphrase: string): Read<KeyObject> {
       problem = (error as Error).message;
     }
   }
-  if (pem === undefined) return fail(`is no key in PEM or DER (${problem})`);
-  if (!/ENCRYPTED/.test(pem)) return fail(`is no valid key (${problem})`);
+  if (pem === undefined) return fail(`is not a PEM or DER private key (${problem})`);
+  if (!/ENCRYPTED/.test(pem)) return fail(`is not a valid private key (${problem})`);
   return passphrase === ''
-    ? fail('has a passphrase: name a file that has it with tls.key.password.file')
-    : fail(`does not open with tls.key.password (${problem})`);
+    ? fail('is protected by a passphrase: set tls.key.password.file to a file that contains the passphrase')
+    : fail(`cannot be decrypted with tls.key.password (${problem})`);
 }
 
 /** Returns the chain of certificates that begins with the key's own; each is signed by the next. Null: no certificate belongs to the key. */

@@ -115,7 +115,7 @@ export function openDataFolder(config: NodeConfig, self: ProcessName = processNa
   // A full disk can only be emptied by consumers, and these need the node: free some space for its start.
   emptySpareFile(config.dataFolder);
   const again = takeDataFolder(config, self);
-  return again !== 'full' ? again : { ok: false, error: `data folder ${config.dataFolder}: no space left on the disk` };
+  return again !== 'full' ? again : { ok: false, error: `data directory ${config.dataFolder}: no space left on the disk` };
 }
 
 function takeDataFolder(config: NodeConfig, self: ProcessName): DataFolderResult | 'full' {
@@ -127,12 +127,12 @@ function takeDataFolder(config: NodeConfig, self: ProcessName): DataFolderResult
     if (refused !== null) return { ok: false, error: refused };
     makeFolder(path);
     const incarnation = takeIncarnation(path, self);
-    if (incarnation === null) return { ok: false, error: `data folder ${path}: another process is starting in it` };
+    if (incarnation === null) return { ok: false, error: `data directory ${path}: another process is starting in it` };
     replaceFile(path, 'pid', `${pidToStop(config, self)}\n`);
     return { ok: true, folder: openedFolder(config, found.identity, incarnation, self) };
   } catch (error) {
     if (isWithoutRoom(error)) return 'full';
-    return { ok: false, error: `data folder ${path}: ${(error as Error).message}` };
+    return { ok: false, error: `data directory ${path}: ${(error as Error).message}` };
   }
 }
 
@@ -173,11 +173,11 @@ function openedFolder(config: NodeConfig, found: Identity | null, first: number,
       rmSync(join(path, 'joining'), { force: true });
     },
     begin() {
-      if (identity === null) throw new Error('a folder without an identity has no store');
+      if (identity === null) throw new Error('a data directory without an identity has no store');
       if (!identity.begun) identity = writeIdentity(path, { ...identity, begun: true });
     },
     rescue() {
-      if (identity === null) throw new Error('a folder without an identity has nothing to rescue');
+      if (identity === null) throw new Error('a data directory without an identity has nothing to rescue');
       if (identity.isRescued !== true) identity = writeIdentity(path, { ...identity, isRescued: true });
     },
     markSecondCluster() {
@@ -220,29 +220,29 @@ interface Found {
 /** Returns the folder's content, or the reason why it cannot be a data folder. */
 function inspect(path: string): Found | string {
   const inaccessible = accessProblem(path);
-  if (inaccessible !== null) return `data folder ${path}: ${inaccessible}`;
+  if (inaccessible !== null) return `data directory ${path}: ${inaccessible}`;
   let names: string[];
   try {
     names = readdirSync(path);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    return code === 'ENOENT' ? { identity: null, owner: null } : `data folder ${path}: cannot be read (${code})`;
+    return code === 'ENOENT' ? { identity: null, owner: null } : `data directory ${path}: cannot be read (${code})`;
   }
   try {
     if (names.includes(processesFolder)) readdirSync(join(path, processesFolder));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    return `data folder ${path}: ${join(path, processesFolder)} cannot be read (${code}): it must be a folder that this user may list`;
+    return `data directory ${path}: ${join(path, processesFolder)} cannot be read (${code}): it must be a directory that this user can list`;
   }
   if (!names.includes('identity')) {
     const foreign = names.find((name) => !harmlessPattern.test(name));
     if (foreign !== undefined) {
-      return `data folder ${path}: has no identity file and is not empty ("${foreign}"): not a data folder, or a damaged one`;
+      return `data directory ${path}: has no identity file and is not empty ("${foreign}"): it is either damaged or not a Warren data directory`;
     }
     return { identity: null, owner: livingOwner(path) };
   }
   // The first incarnation is durable before the identity, and each file outlives the creation of the next. Without any, numbers would repeat.
-  if (incarnations(path).length === 0) return `data folder ${path}: damaged, its incarnation file is missing`;
+  if (incarnations(path).length === 0) return `data directory ${path}: damaged, its incarnation file is missing`;
   const identity = readIdentity(path);
   if (
     typeof identity === 'object' &&
@@ -250,8 +250,8 @@ function inspect(path: string): Found | string {
     !manifestNames.some((name) => existsSync(join(path, storeFolder, name)))
   )
     return (
-      `data folder ${path}: its store is missing, and with it messages that this node confirmed. The node must not start under its old ` +
-      'identity. Put the store back, or start a node with a new name in its place (warren cluster replace)'
+      `data directory ${path}: its store is missing, including messages that this node confirmed. The node must not start under its old ` +
+      'identity. Restore the store, or replace the node with one that has a new name (warren cluster replace)'
     );
   return typeof identity === 'string' ? identity : { identity, owner: livingOwner(path) };
 }
@@ -274,10 +274,10 @@ function readIdentity(path: string): Identity | string {
   try {
     found = Object(JSON.parse(readFileSync(file, 'utf8')));
   } catch (error) {
-    return `data folder ${path}: its identity file cannot be read (${(error as Error).message})`;
+    return `data directory ${path}: its identity file cannot be read (${(error as Error).message})`;
   }
   if (found.format !== 1)
-    return `data folder ${path}: written by another version of Warren (format ${String(found.format)})`;
+    return `data directory ${path}: written by another version of Warren (format ${String(found.format)})`;
   const { clusterName, node, name, committed, begun, shards, replication } = found;
   const cluster = parseFormat(found.cluster);
   const membership = found.membership === null ? null : parseMembership(found.membership);
@@ -292,7 +292,7 @@ function readIdentity(path: string): Identity | string {
     (found.membership !== null && membership?.node !== node) ||
     (membership === null && !cluster.nodes.some((known) => known.node === node))
   )
-    return `data folder ${path}: its identity file is damaged`;
+    return `data directory ${path}: its identity file is damaged`;
   return {
     format: 1,
     clusterName,
@@ -310,7 +310,7 @@ function readIdentity(path: string): Identity | string {
 
 function refusal(config: NodeConfig, found: Found): string | null {
   const { identity, owner } = found;
-  const at = `data folder ${config.dataFolder}:`;
+  const at = `data directory ${config.dataFolder}:`;
   const clusterName = config.settings['cluster.name'];
   const isRescue = config.settings['cluster.rescue'] !== '';
   if (isRescue && identity?.begun !== true) return `${at} has no data to rescue: start the node without cluster.rescue`;
@@ -323,29 +323,29 @@ function refusal(config: NodeConfig, found: Found): string | null {
     if (refused !== null) return `${at} ${refused}`;
     if (!isRescue && existsSync(join(config.dataFolder, secondClusterFile))) return secondClusterText(config);
     if (identity.isRescued === true && !isRescue)
-      return `${at} its node went on alone, so it can never be part of its cluster again. To back it up, start it with --cluster.rescue accept-loss. For a new node choose an empty folder`;
+      return `${at} its node has run in rescue mode and can never rejoin its cluster. To back up the data, start the node with --cluster.rescue accept-loss. For a new node, use an empty directory`;
   }
   return owner === null ? null : `${at} in use by process ${owner.pid}`;
 }
 
 const secondClusterText = ({ dataFolder, name }: NodeConfig): string =>
-  `data folder ${dataFolder}: node ${name} formed a second cluster on an empty folder, while its earlier cluster still expects it. ` +
-  'Replace the node in that cluster (warren cluster replace). To save the messages in this folder, start the node with ' +
+  `data directory ${dataFolder}: node ${name} formed a second cluster in an empty directory, while its earlier cluster still expects it. ` +
+  'Replace the node in that cluster (warren cluster replace). To save the messages in this directory, start the node with ' +
   `--cluster.rescue accept-loss and back it up. If the earlier cluster is obsolete, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
 
 function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, identity: Identity): string | null {
   if (join !== null)
-    return `belongs to node ${identity.node} "${identity.name}", one of those that its cluster was formed of: start it without cluster.join`;
+    return `belongs to node ${identity.node} "${identity.name}", a founding member of its cluster: start it without cluster.join`;
   if (identity.node !== node || identity.name !== name)
     return `belongs to node ${identity.node} "${identity.name}", not to node ${node} "${name}"`;
   const members = membersText(identity.cluster.nodes);
   if (members !== membersText(nodes))
-    return `belongs to a cluster of the nodes ${members}, not of ${membersText(nodes)}`;
+    return `belongs to a cluster with the nodes ${members}, not ${membersText(nodes)}`;
   if (identity.shards !== settings.shards)
-    return `belongs to a cluster that was formed with shards = ${identity.shards}, not ${settings.shards}: that cannot be changed later`;
+    return `belongs to a cluster that was formed with shards = ${identity.shards}, not ${settings.shards}: this setting cannot be changed later`;
   // Other nodes may have committed the prepared cluster. Once this one has too, the setting no longer counts.
   if (!identity.committed && identity.replication !== settings.replication)
-    return `belongs to a cluster that began to form with replication = ${identity.replication}, not ${settings.replication}: let it form, then change the value by "warren cluster replication"`;
+    return `belongs to a cluster that began to form with replication = ${identity.replication}, not ${settings.replication}: let the cluster form, then change the value with "warren cluster replication"`;
   return null;
 }
 
@@ -356,7 +356,7 @@ function refusalOfJoined({ name, settings }: NodeConfig, identity: Identity): st
     return `belongs to node ${identity.node} "${identity.name}", not to node ${number || '?'} "${name}"`;
   return nodes.length === 0
     ? null
-    : `belongs to node ${identity.node} "${identity.name}", which joined its cluster: start it without cluster.nodes`;
+    : `belongs to node ${identity.node} "${identity.name}", which joined an existing cluster: start it without cluster.nodes`;
 }
 
 const membersText = (nodes: readonly { readonly node: number; readonly name: string }[]): string =>

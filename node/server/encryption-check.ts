@@ -15,7 +15,7 @@ export function encryptionProblem(dataFolders: readonly string[], settings: Sett
       const copies = nodeKeyPaths.map((path) => readIfThere(join(folder, storeFolder, path)));
       findNodeKey(copies, keys);
     } catch (error) {
-      return `data folder ${folder}: ${(error as Error).message}`;
+      return `data directory ${folder}: ${(error as Error).message}`;
     }
   }
   return null;

@@ -67,7 +67,7 @@ export function loopbackUsersOf(
   if (!existsSync(file)) return users;
   log.warn(
     { user },
-    "RABBITMQ_DEFAULT_PASS lets this user in from every address with a well-known password, and Kafka's clients without a login. That is for tests only: loopback.users = guest prevents it",
+    'RABBITMQ_DEFAULT_PASS allows this user to log in from any address with a well-known password, and Kafka clients to connect without authentication. Use this only for tests. To prevent it, set loopback.users = guest',
   );
   return [];
 }
@@ -100,9 +100,9 @@ export function proposeFirstUser(
       } as const;
       cluster.changeMetadata({ ...command, isFirst: true }, (result) => {
         if (result?.code !== ResultCode.ok) return void again();
-        if (first.file === null) log.info({ user: first.user }, 'the first user was made from default.user');
+        if (first.file === null) log.info({ user: first.user }, 'the first user was created from default.user');
         else
-          log.warn({ user: first.user, file: first.file }, 'the first user has a random password: it is in this file');
+          log.warn({ user: first.user, file: first.file }, 'the first user was created with a random password, which is stored in this file');
       });
     }, again);
   };
@@ -124,6 +124,6 @@ async function tellOfOther(
   else
     log.warn(
       { user },
-      'default.user and default.password are not used: the cluster has its own users. Change them there',
+      'default.user and default.password are ignored, because the cluster already has users. Change the users in the cluster instead',
     );
 }

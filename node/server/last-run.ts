@@ -23,7 +23,7 @@ export async function untilLastRunEnded(
     const folder = folderOfProcess(dataFolder, process);
     for (let pid = endingUser(folder); pid !== null && !isCancelled(); pid = endingUser(folder)) {
       if (performance.now() > until)
-        return `data folder ${folder}: in use by process ${pid}, which is ending but still there after ${milliseconds} ms. Check whether its disk hangs or it is paused, and start the node again when that process is gone`;
+        return `data directory ${folder}: in use by process ${pid}, which is shutting down but has not exited after ${milliseconds} ms. Check whether the disk is hung or the process is paused, and start the node again after the process has exited`;
       await sleep(lookMilliseconds);
     }
   }

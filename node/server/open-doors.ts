@@ -129,7 +129,7 @@ export class OpenDoors {
     const { key, port: number } = port;
     this.#log.warn(
       { ...busy, port: number },
-      `port ${number} is taken, so this node has no port for ${clientsOf(port)}: ${key} names another one, or 0 for none`,
+      `port ${number} is in use, so this node has no listener for ${clientsOf(port)}: set ${key} to another port, or to 0 to disable the listener`,
     );
   }
 
@@ -183,7 +183,7 @@ export class OpenDoors {
   #reportMissing({ host }: ListenAddress): void {
     if (this.#missingHosts.has(host)) return;
     this.#missingHosts.add(host);
-    this.#log.warn({ host }, 'the node does not listen on this address, because the machine lacks it');
+    this.#log.warn({ host }, 'not listening on this address, because it is not assigned to this machine');
   }
 
   /** Refuses new connections. Requests are still answered. */

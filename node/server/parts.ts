@@ -87,7 +87,7 @@ const tellWaitingMilliseconds = 3_000;
 const hiddenHint = ({ address, peerListen }: NodeConfig): string =>
   isLoopbackHost(address.host) || !isLoopbackHost(peerListen.host)
     ? ''
-    : `. This node listens for them on ${peerListen.host} alone, and not on ${address.host}: peer.host = 0.0.0.0 changes that`;
+    : `. This node listens for other nodes only on ${peerListen.host}, not on ${address.host}: set peer.host = 0.0.0.0 to listen on all addresses`;
 
 export const createParts: CreateParts = (context, doors, bulkhead) => new Parts(context, doors, bulkhead);
 
@@ -174,7 +174,7 @@ class Parts implements NodeParts {
     this.#formation = formCluster(options, this.#ports);
     const { clusterId } = await this.#formation.done;
     this.#formation = null;
-    log.info({ clusterId }, 'the cluster is formed');
+    log.info({ clusterId }, 'the cluster has formed');
   }
 
   /** The folder stores the UUID before the node asks to join, and its number before the node uses it. */
@@ -206,13 +206,13 @@ class Parts implements NodeParts {
   }
 
   formingWith(): string | null {
-    if (this.#joining !== null) return `the node waits to be let into the cluster: ${this.#joining.waitingFor()}`;
+    if (this.#joining !== null) return `the node is waiting to join the cluster: ${this.#joining.waitingFor()}`;
     if (this.#formation === null) return null;
     const missing = this.#formation.missing();
     const text =
       missing.length === 0
         ? 'the cluster is being formed'
-        : `the cluster is formed once all its nodes can be reached; missing: ${missing.join(', ')}`;
+        : `the cluster will form once all its nodes can be reached; missing: ${missing.join(', ')}`;
     return text + hiddenHint(this.#context.config);
   }
 
@@ -410,7 +410,7 @@ class Parts implements NodeParts {
     if (isEdited && setting !== inForce)
       log.warn(
         { setting, inForce },
-        'a formed cluster ignores the setting replication: use "warren cluster replication"',
+        'the replication setting is ignored once the cluster has formed: use "warren cluster replication"',
       );
     if (this.#cluster !== null && this.#sealer !== null) {
       const isChanging = config.settings['cluster.secret.previous'] !== '';
@@ -499,7 +499,7 @@ class Parts implements NodeParts {
     if (this.#cluster === null) return 'there is no cluster yet';
     const name = this.#cluster.metadata.member(node)?.name ?? '';
     if (nodeOfProcess(name) !== name)
-      return `${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}: name the node to remove it, or set its node.processes lower`;
+      return `${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}: specify the node name to remove the whole node, or lower its node.processes setting`;
     return this.#cluster.leave(node, isForced);
   }
 
@@ -524,9 +524,9 @@ class Parts implements NodeParts {
   alone(): string | null {
     const { metadata } = this.#cluster!;
     if (!isInForce('processes', metadata.machineVersion))
-      return notYetInForce('processes', 'more than one process for a node (node.processes)', metadata);
+      return notYetInForce('processes', 'running more than one process per node (node.processes)', metadata);
     const isLeaving = metadata.member(this.#context.folder.identity!.node)?.state === 'leaving';
-    return isLeaving ? 'the node leaves the cluster' : null;
+    return isLeaving ? 'the node is leaving the cluster' : null;
   }
 
   stopAccepting(): Promise<void> {

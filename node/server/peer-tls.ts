@@ -25,9 +25,9 @@ export function readPeerTls(settings: Settings, process: string): PeerTls | stri
   const own = certificates[0]!;
   const file = `peer.tls.certificate.file = ${JSON.stringify(settings['peer.tls.certificate.file'])}`;
   if (own.checkHost(name, { subject: 'always', wildcards: false }) === undefined)
-    return `${file}: is for ${own.subject.replaceAll('\n', ', ')}, not for node ${name}. Its common name or a DNS name of it must be ${name}`;
+    return `${file}: was issued for ${own.subject.replaceAll('\n', ', ')}, not for node ${name}. Its common name or one of its DNS names must be ${name}`;
   if (!isSignedBy([...certificates.slice(1), ...authorities], own))
-    return `${file}: is signed by no authority of peer.tls.ca.file`;
+    return `${file}: is not signed by any CA in peer.tls.ca.file`;
   return {
     certificate: toPem(certificates),
     key,

@@ -48,13 +48,13 @@ export class ProxyFront implements ServerFront {
   #readHeader(socket: Socket, server: Server): void {
     const proxy = socket.remoteAddress;
     const refuse = (problem: string) => {
-      this.#log.warn({ proxy, problem }, 'a connection from a proxy is closed (proxies.tcp)');
+      this.#log.warn({ proxy, problem }, 'closed a connection from a proxy (proxies.tcp)');
       socket.destroy();
     };
-    if (this.#waiting >= waitingMax) return refuse('too many connections wait for their PROXY header');
+    if (this.#waiting >= waitingMax) return refuse('too many connections are waiting for their PROXY header');
     this.#waiting++;
     let bytes: Buffer = Buffer.alloc(0);
-    const timer = setTimeout(() => refuse('the PROXY header took too long'), this.#milliseconds);
+    const timer = setTimeout(() => refuse('timed out waiting for the PROXY header'), this.#milliseconds);
     const end = () => {
       this.#waiting--;
       clearTimeout(timer);
@@ -66,7 +66,7 @@ export class ProxyFront implements ServerFront {
       const header = readProxyHeader(bytes);
       if (header === 'more') return;
       end();
-      if (header === 'invalid') return refuse('it does not begin with the PROXY protocol');
+      if (header === 'invalid') return refuse('the connection did not start with a valid PROXY header');
       socket.pause();
       if (header.client !== null) this.#remember(socket, header.client);
       if (bytes.length > header.bytes) socket.unshift(bytes.subarray(header.bytes));

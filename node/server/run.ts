@@ -67,7 +67,7 @@ export async function runNode(flags: readonly string[], loadParts: () => Promise
     const what = `${key} = ${busy.port}${whose}: cannot listen on ${busy.host} port ${busy.port} (${busy.code})`;
     const user = rival === null ? 'another program' : `another program, or ${rival} of this node,`;
     if (busy.code === 'EADDRINUSE')
-      return refuse(`${what}: ${user} uses it. Stop that one, or choose another port with --${key}`);
+      return refuse(`${what}: ${user} is using the port. Free the port, or choose another one with --${key}`);
     // While a machine starts, its addresses come late: a service manager then starts the node again.
     if (isMissingAddress(busy)) return refuse(`${what}: this machine does not have that address yet`, ExitCode.failed);
     return refuse(what);
@@ -90,7 +90,7 @@ async function runParent(config: NodeConfig, notes: readonly Note[]): Promise<vo
   for (const { text, details } of notes) log.warn(details, text);
   for (const event of ['uncaughtException', 'unhandledRejection'] as const)
     process.on(event, (error: unknown) => {
-      log.fatal({ err: error }, 'the node ends because of an error');
+      log.fatal({ err: error }, 'the node is exiting because of an error');
       process.exit(ExitCode.failed);
     });
   const { done, stop } = startProcesses(config, log);
@@ -123,20 +123,20 @@ export async function runProcess(
   if (strangers.length > 0)
     log.warn(
       { folder: config.dataFolder, strangers },
-      `${config.name} starts without data, beside the data of ${strangers.join(', ')}: to use that data, give this node that name`,
+      `${config.name} is starting with an empty data directory next to the data of ${strangers.join(', ')}: to use that data, start this node under the matching name`,
     );
   const asRoot = rootWarning(config.dataFolder);
   if (asRoot !== null) log.warn({ folder: config.dataFolder }, asRoot);
   const fatal = (error: unknown): void => {
     if (error instanceof LeftClusterError) {
-      log.fatal({ reason: error.message }, 'the node ends');
+      log.fatal({ reason: error.message }, 'the node is exiting');
       process.exit(ExitCode.left);
     }
     if (error instanceof SecondClusterError) {
-      log.fatal({ reason: error.message }, 'the node ends');
+      log.fatal({ reason: error.message }, 'the node is exiting');
       refuse(opened.folder.markSecondCluster());
     }
-    log.fatal({ err: error }, 'the node ends because of an error');
+    log.fatal({ err: error }, 'the node is exiting because of an error');
     process.exit(ExitCode.failed);
   };
   process.on('uncaughtException', fatal);
@@ -183,7 +183,7 @@ export async function runProcess(
       peers: `${config.peerListen.host}:${config.peerListen.port}`,
       folder: config.dataFolder,
     },
-    'the node accepts clients',
+    'the node is accepting clients',
   );
   // The modules of Testcontainers for RabbitMQ wait for these words.
   log.info('Server startup complete');
@@ -200,9 +200,9 @@ function stopOnSignals(log: Log, launched: boolean, stopMilliseconds: number, st
   const begin = (reason: string): void => {
     if (stopping) return;
     stopping = true;
-    log.info({ reason }, 'the node stops');
+    log.info({ reason }, 'the node is shutting down');
     setTimeout(() => {
-      log.fatal({ stopMilliseconds }, 'the stop took too long');
+      log.fatal({ stopMilliseconds }, 'the shutdown timed out');
       process.exit(ExitCode.failed);
     }, stopMilliseconds);
     void stop().then((clean) => {
@@ -217,6 +217,6 @@ function stopOnSignals(log: Log, launched: boolean, stopMilliseconds: number, st
     return;
   }
   process.on('SIGINT', () => {});
-  process.on('disconnect', () => begin('the launcher has ended'));
-  if (!process.connected) begin('the launcher has ended');
+  process.on('disconnect', () => begin('the launcher has exited'));
+  if (!process.connected) begin('the launcher has exited');
 }

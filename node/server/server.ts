@@ -104,7 +104,7 @@ export function createNodeServer(context: NodeContext, createParts: CreateParts)
 
 /** Wait before a process that was not allowed to leave the cluster asks again. */
 const leaveMilliseconds = 2_000;
-const notOpen = 'the node is starting, or stopping';
+const notOpen = 'the node is starting or stopping';
 
 class Server implements NodeServer {
   readonly #context: NodeContext;
@@ -169,7 +169,7 @@ class Server implements NodeServer {
       phase,
       health: healthOf(phase, status, formingWith),
       readiness: readinessOf(phase, status, formingWith),
-      alone: phase === 'running' ? parts!.alone() : 'the first process does not serve clients yet',
+      alone: phase === 'running' ? parts!.alone() : 'the first process is not serving clients yet',
       cannotLeave: this.#cannotLeave,
     });
   }
@@ -180,11 +180,11 @@ class Server implements NodeServer {
     while (this.#phase === 'running') {
       const refused = await this.#parts!.leaveSelf();
       if (refused !== null && refused !== this.#cannotLeave)
-        log.warn({ reason: refused }, 'this process cannot hand everything over yet');
+        log.warn({ reason: refused }, 'this process cannot transfer its replicas to other processes yet');
       this.#cannotLeave = refused;
       this.#report();
       if (refused === null)
-        return log.info('the node needs one process less: this one hands everything over, and ends');
+        return log.info('this process is no longer needed; it will transfer its replicas and exit');
       await sleep(leaveMilliseconds);
     }
   }
@@ -234,7 +234,7 @@ class Server implements NodeServer {
         await run();
       } catch (error) {
         clean = false;
-        log.error({ err: error, step: name }, 'a step of the stop failed');
+        log.error({ err: error, step: name }, 'a shutdown step failed');
       }
     };
     this.#parts?.stopForming();
@@ -244,9 +244,9 @@ class Server implements NodeServer {
     if (parts !== null && this.#listening !== null) await step('stop accepting', () => parts.stopAccepting());
     if (parts !== null && this.#opened) await step('hand over', () => parts.handOver());
     if (parts !== null && this.#listening !== null) await step('disconnect clients', () => parts.disconnectClients());
-    await step('close doors', () => this.#doors.close());
+    await step('close listeners', () => this.#doors.close());
     if (parts !== null && this.#opened) await step('close cluster', () => parts.close());
-    if (clean) await step('release folder', () => folder.release());
+    if (clean) await step('release data directory', () => folder.release());
     this.#opened = false;
     return clean;
   }

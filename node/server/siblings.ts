@@ -92,7 +92,7 @@ export class Siblings {
     if (holder === undefined || isHalted(status.groups)) return this.#cluster.rebuild(group);
     const members = status.nodes.filter(({ node }) => node === holder.node);
     const [answer] = await this.#ask('process.rebuild', { group }, members);
-    return answer === undefined ? `${members[0]!.name} does not answer` : (answer.value as string | null);
+    return answer === undefined ? `${members[0]!.name} is not responding` : (answer.value as string | null);
   }
 
   /** The metrics of the other processes that answer. */

@@ -60,7 +60,7 @@ export function readIdentityFiles(settings: Settings, keys: FileKeys): IdentityF
   const revoked = settings[keys.revoked] === '' ? [] : take(keys.revoked, readRevocations);
   if (certificates === null || key === null || authorities === null || revoked === null) return problems.join('\n');
   const chain = chainOf(certificates, key);
-  if (chain === null) problem(keys.key, 'is not the key of that certificate');
+  if (chain === null) problem(keys.key, 'does not match the certificate');
   const pem = Buffer.from(key.export({ type: 'pkcs8', format: 'pem' }));
   const refusal = problemOf(() => createSecureContext({ cert: toPem(chain ?? certificates), key: pem }));
   if (chain !== null && refusal !== null) problem(keys.certificate, `cannot be used (${refusal})`);
@@ -180,7 +180,7 @@ export function watchFiles(
     } catch (error) {
       problem = (error as Error).message;
     }
-    if (problem === null) log.info({ files: paths }, 'the changed TLS files are used for new connections');
+    if (problem === null) log.info({ files: paths }, 'reloaded the TLS files; new connections will use them');
     else if (problem !== before)
       log.warn({ problem }, 'the changed TLS files are invalid; the node keeps the old ones');
   };

@@ -236,7 +236,7 @@ class Parent {
 
   /** Removes the folder of a process that has left the cluster. Nothing in it is needed, and a later process of this number begins anew. */
   #removeFolder(number: number): void {
-    this.#log.info({ process: number }, 'a process of this node has given everything to others, and has ended');
+    this.#log.info({ process: number }, 'a process of this node has transferred its replicas and exited');
     this.#tryToRemove(() => removeFolder(this.#config.dataFolder, number));
   }
 
@@ -245,7 +245,7 @@ class Parent {
     try {
       remove();
     } catch (error) {
-      this.#log.warn({ err: error }, 'the folder of a process that has left the cluster cannot be removed');
+      this.#log.warn({ err: error }, 'cannot remove the directory of a process that has left the cluster');
     }
   }
 
@@ -324,7 +324,7 @@ class NodeProcess implements Taker {
       this.child = null;
       this.#state = null;
       if (signal !== null || code !== ExitCode.clean)
-        this.#log.warn({ process: number, pid: child.pid, code, signal }, 'a process of this node has ended');
+        this.#log.warn({ process: number, pid: child.pid, code, signal }, 'a process of this node has exited');
       // Before the process has its own signal handlers, this signal ends it.
       this.#events.ended(signal === 'SIGTERM' ? ExitCode.clean : code);
     };
