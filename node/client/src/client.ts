@@ -61,7 +61,7 @@ export class WarrenClient {
     if (unknown !== undefined)
       throw new WarrenError(
         'bad-request',
-        `there is no option ${unknown}: durable, autoDelete and arguments are possible`,
+        `unknown option ${unknown}: the valid options are durable, autoDelete and arguments`,
       );
     const declaration = { durable, auto_delete: autoDelete, arguments: table };
     await this.#askJson(queue, '', declaration, { method: 'PUT', signal });
@@ -172,7 +172,7 @@ export class WarrenClient {
   ): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(closed());
     // Without the queue's name, the path would mean something else.
-    if (queue === '') return Promise.reject(new WarrenError('bad-request', 'the name of the queue is empty'));
+    if (queue === '') return Promise.reject(new WarrenError('bad-request', 'the queue name is empty'));
     const all = { ...headers, authorization: this.#authorization };
     return this.#nodes.ask({
       path: `${this.#queues}/${encodeURIComponent(queue)}${path === '' ? '' : `/${path}`}`,
@@ -190,7 +190,7 @@ function loginIn(urls: readonly string[]): { readonly user: string; readonly pas
   if (first === undefined) return { user: 'guest', password: 'guest' };
   const { username, password } = first;
   if (logins.some((login) => login.username !== username || login.password !== password))
-    throw new TypeError('urls name several users: one client logs in as one user');
+    throw new TypeError('urls contain different credentials: a client can log in as only one user');
   return { user: decodeURIComponent(username), password: decodeURIComponent(password) };
 }
 

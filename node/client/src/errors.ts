@@ -44,7 +44,7 @@ export function errorOf(status: number, answer: unknown): WarrenError {
   const code = (codes as Readonly<Record<number, ErrorCode>>)[status] ?? 'unexpected';
   return new WarrenError(
     code,
-    typeof reason === 'string' ? reason : `the server answered with status ${status}`,
+    typeof reason === 'string' ? reason : `the server responded with status ${status}`,
     status,
     answer,
   );
