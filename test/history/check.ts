@@ -16,6 +16,7 @@
 
 import { checkCircles } from './circles.ts';
 import { type Attempt, type Gathered, gatherCopies, isReached } from './copies.ts';
+import { countOf } from './count-of.ts';
 import { checkDelays } from './delays.ts';
 import { checkDeliveries, checkPurges } from './deliveries.ts';
 import type { HistoryEvent } from './events.ts';
@@ -92,7 +93,7 @@ function checkAttempt(
     if (reached !== undefined)
       report('unroutable', returned, id, `was returned as unroutable though queue ${reached.queue} existed`);
     if (answered < returned)
-      report('late return', returned, id, 'was returned after the broker had answered its publish');
+      report('late return', returned, id, 'was returned after the broker had confirmed or rejected it');
     const delivered = message.copies.find((copy) => copy.deliveries.length > 0);
     if (message.attempts === 1 && delivered !== undefined)
       report('unroutable', returned, id, `was returned as unroutable and also delivered from ${delivered.queue}`);
@@ -106,7 +107,7 @@ function checkAttempt(
       report('unreturned', answered, id, 'was mandatory and confirmed, but not returned though no queue existed');
   }
   if (drained && confirms && outcome === null && isOpen(lifetimes, channel))
-    report('unanswered', end, id, `got no answer though channel ${channel} stayed open`);
+    report('unanswered', end, id, `got no response though channel ${channel} stayed open`);
 }
 
 function checkInvocation(
@@ -118,13 +119,13 @@ function checkInvocation(
 ): void {
   const { operation, place, answer, answered, channel } = invocation;
   if (drained && answer === null && isOpen(lifetimes, channel))
-    report('unanswered', end, subjectOf(invocation), `got no answer though channel ${channel} stayed open`);
+    report('unanswered', end, subjectOf(invocation), `got no response though channel ${channel} stayed open`);
   if (answered === never || !('queue' in operation)) return;
   const presence = lifetimes.queues.get(operation.queue)?.presence;
   if (presence === undefined) return;
   const subject = operation.queue;
   if (answer === 'missing' && presence.isThere(place, answered))
-    report('existence', answered, subject, `existed, but ${operation.kind} was answered with "no such queue"`);
+    report('existence', answered, subject, `existed, but ${operation.kind} failed with "no such queue"`);
   const needsIt = operation.kind !== 'declare' && operation.kind !== 'delete' && operation.kind !== 'unbind';
   if (needsIt && (answer === 'ok' || answer === 'empty') && presence.isGone(place, answered))
     report('existence', answered, subject, `did not exist, but ${operation.kind} succeeded`);
@@ -138,7 +139,7 @@ function isOpen({ channels }: Lifetimes, name: string): boolean {
 
 function subjectOf({ operation }: Invocation): string {
   if (operation.kind === 'other') return operation.name;
-  if (operation.kind === 'commit') return `commit of ${operation.publishes.length} publishes`;
+  if (operation.kind === 'commit') return `commit of ${countOf(operation.publishes.length, 'publish', 'publishes')}`;
   return `${operation.kind} ${'queue' in operation ? operation.queue : operation.consumer}`;
 }
 
@@ -150,7 +151,7 @@ function checkEvents(events: readonly HistoryEvent[], drained: boolean, report: 
     if (event.kind !== 'left' || !drained || event.messages === null) continue;
     const { queue, node, messages } = event;
     if (messages > 0)
-      report('leftover', place, queue, `still has ${messages} messages after the drain, according to node ${node}`);
+      report('leftover', place, queue, `still has ${countOf(messages, 'message')} after the drain, according to node ${node}`);
     const other = left.get(queue);
     if (other === undefined) left.set(queue, { node, messages });
     else if (other.messages !== messages)
@@ -158,7 +159,7 @@ function checkEvents(events: readonly HistoryEvent[], drained: boolean, report: 
         'divergent',
         place,
         queue,
-        `has ${messages} messages according to node ${node}, but ${other.messages} according to node ${other.node}`,
+        `has ${countOf(messages, 'message')} according to node ${node}, but ${other.messages} according to node ${other.node}`,
       );
   }
 }
@@ -192,10 +193,10 @@ const shownPerKind = 10;
 /** Explains the result for people: the counts, and each kind of violation with its first cases. */
 export function explain({ ok, violations, counts }: Verdict): string {
   const lines = [
-    `${ok ? 'clean' : `${violations.length} violations`}: ${counts.published} publishes (${counts.confirmed} confirmed, ` +
-      `${counts.refused} refused, ${counts.unknown} unknown, ${counts.returned} returned), ` +
-      `${counts.delivered} messages delivered in ${counts.deliveries} deliveries ` +
-      `(${counts.redelivered} flagged as redelivered, ${counts.afterAck} after an ack), ${counts.operations} other operations`,
+    `${ok ? 'clean' : countOf(violations.length, 'violation')}: ${countOf(counts.published, 'publish', 'publishes')} (${counts.confirmed} confirmed, ` +
+      `${counts.refused} rejected, ${counts.unknown} unknown, ${counts.returned} returned), ` +
+      `${countOf(counts.delivered, 'message')} delivered in ${countOf(counts.deliveries, 'delivery', 'deliveries')} ` +
+      `(${counts.redelivered} flagged as redelivered, ${counts.afterAck} after an ack), ${countOf(counts.operations, 'other operation')}`,
   ];
   for (const kind of new Set(violations.map((violation) => violation.kind))) {
     const cases = violations.filter((violation) => violation.kind === kind);

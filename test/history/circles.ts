@@ -6,6 +6,7 @@
 // drop messages: their deaths are not seen.
 
 import { type Copy, deadLetterChain, type Gathered, type Message } from './copies.ts';
+import { countOf } from './count-of.ts';
 import { isEnd, isHeld, mayBeRemoved } from './deliveries.ts';
 import { type Lifetimes, never } from './lifetimes.ts';
 import type { ReportViolation } from './violations.ts';
@@ -59,7 +60,7 @@ function checkArrivals({ id }: Message, copies: readonly Copy[], report: ReportV
         'duplicate',
         first[most]!.place,
         id,
-        `died ${deaths.length} times, but came to ${queue} ${first.length} times`,
+        `was dead-lettered ${countOf(deaths.length, 'time')}, but arrived in ${queue} ${countOf(first.length, 'time')}`,
       );
   }
 }
@@ -83,6 +84,6 @@ function checkHolders({ id }: Message, copies: readonly Copy[], lifetimes: Lifet
         `was delivered from ${delivery.queue} after it had been acked in ${before.queue}`,
       );
     else if (settlement === null && delivery.place < channel.end)
-      report('two holders', delivery.place, id, `was delivered from ${delivery.queue} while ${before.channel} held it`);
+      report('two holders', delivery.place, id, `was delivered from ${delivery.queue} while it was unacked on channel ${before.channel}`);
   }
 }

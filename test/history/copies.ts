@@ -112,7 +112,7 @@ export function gatherCopies(events: readonly HistoryEvent[], lifetimes: Lifetim
         break;
       case 'outcome': {
         const attempt = attempts.get(event.publish)!;
-        if (attempt.outcome !== null) report('nonsense', place, attempt.message.id, 'got two answers to one publish');
+        if (attempt.outcome !== null) report('nonsense', place, attempt.message.id, 'got two responses to one publish');
         attempt.outcome = event.outcome;
         attempt.answered = place;
         if (event.outcome === 'confirmed') addConfirm(attempt, lifetimes, place);

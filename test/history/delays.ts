@@ -26,7 +26,7 @@ export function checkDelays(events: readonly HistoryEvent[], { messages }: Gathe
             'early',
             place,
             id,
-            `was delivered ${after} ms after its publish, which asked for a delay of ${delay} ms`,
+            `was delivered ${after} ms after it was published with a delay of ${delay} ms`,
           );
         const before = deliveries[i - 1];
         const isReturned = before?.settlement === 'requeue' || before?.settlement === 'reject';
@@ -40,7 +40,7 @@ export function checkDelays(events: readonly HistoryEvent[], { messages }: Gathe
             'early',
             place,
             id,
-            `was delivered again ${since} ms after its return, though ${queue} waits ${retry} ms`,
+            `was redelivered ${since} ms after it was requeued, though ${queue} has a retry delay of ${retry} ms`,
           );
       }
     }

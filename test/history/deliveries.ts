@@ -5,6 +5,7 @@
 // other consumer may get that channel's messages.
 
 import { type Copy, deadLetterChain, type Gathered, type SeenDelivery } from './copies.ts';
+import { countOf } from './count-of.ts';
 import type { HistoryEvent } from './events.ts';
 import { type Lifetimes, never, type QueueLifetime } from './lifetimes.ts';
 import type { ReportViolation } from './violations.ts';
@@ -118,7 +119,7 @@ function checkHolders(
   let first = 0;
   for (const [i, delivery] of deliveries.entries()) {
     if (!delivery.redelivered && ++first === attempts + 1) {
-      const text = `was published to ${queue} ${attempts} times, but delivered ${first} times without the redelivered flag`;
+      const text = `was published to ${queue} ${countOf(attempts, 'time')}, but delivered ${countOf(first, 'time')} without the redelivered flag`;
       report('duplicate', delivery.place, message.id, text);
     }
     const before = deliveries[i - 1];
@@ -141,7 +142,7 @@ function checkHolders(
         'two holders',
         delivery.place,
         message.id,
-        `was delivered to channel ${delivery.channel} while channel ${before.channel} held it`,
+        `was delivered to channel ${delivery.channel} while it was unacked on channel ${before.channel}`,
       );
   }
 }
@@ -264,6 +265,6 @@ export function checkPurges({ messages }: Gathered, lifetimes: Lifetimes, end: n
     const reported = purges.reduce((sum, purge) => sum + purge.messages!, 0);
     const missing = removed.get(name) ?? 0;
     if (missing > reported)
-      report('purge', end, name, `reported ${reported} purged messages, but ${missing} are missing`);
+      report('purge', end, name, `reported ${countOf(reported, 'purged message')}, but ${countOf(missing, 'message')} disappeared`);
   }
 }

@@ -30,7 +30,7 @@ export function checkGroups({ copyAt, deliveryAt }: Gathered, lifetimes: Lifetim
     group.held = group.held.filter(isHeld);
     const other = group.held.find(({ consumer }) => consumer !== delivery.consumer);
     if (other !== undefined) {
-      const text = `of group ${message.group} was delivered to ${delivery.consumer?.name} while ${other.consumer?.name} held another message of it`;
+      const text = `of group ${message.group} was delivered to ${delivery.consumer?.name} while ${other.consumer?.name} had an unacked message of the same group`;
       report('two holders', place, message.id, text);
     }
     if (delivery.consumer?.noAck !== true) group.held.push(delivery);
@@ -72,6 +72,6 @@ function checkSkipped(copy: Copy, delivery: SeenDelivery, { labelled }: Group, r
   });
   labelled.push({ copy, delivery });
   if (overtaker === undefined) return;
-  const text = `of group ${message.group} waited while ${overtaker.delivery.consumer?.name}, which could take it, got the later ${overtaker.copy.message.id}`;
+  const text = `of group ${message.group} waited while ${overtaker.delivery.consumer?.name}, which was eligible to receive it, got the later message ${overtaker.copy.message.id}`;
   report('order', delivery.place, message.id, text);
 }

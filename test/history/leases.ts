@@ -18,7 +18,7 @@ function checkLease({ message, queue, deliveries }: Copy, lease: SeenDelivery, r
   if (receives === null) return;
   const twin = deliveries.find((other) => other !== lease && other.receives === receives && other.place > place);
   if (twin !== undefined)
-    report('two holders', twin.place, message.id, `was given to two clients by ${queue} as receive ${receives}`);
+    report('two holders', twin.place, message.id, `was delivered from ${queue} to two clients with the same receive count (${receives})`);
   for (const { place: asked, change, answer, answered } of changes) {
     if (answer !== 'done') continue;
     const later = deliveries.find(
@@ -27,7 +27,7 @@ function checkLease({ message, queue, deliveries }: Copy, lease: SeenDelivery, r
         (other.receives === null && change === 'accept' && other.place > answered),
     );
     if (later === undefined) continue;
-    const text = `was delivered from ${queue} though receive ${receives} held it, and had "${change}" answered with done`;
+    const text = `was delivered from ${queue} though it was leased to receive ${receives}, whose "${change}" request succeeded`;
     report(change === 'accept' && later.place > answered ? 'back' : 'two holders', later.place, message.id, text);
   }
 }

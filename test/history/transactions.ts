@@ -68,7 +68,7 @@ const firstDelivery = (copies: readonly Copy[]): number =>
 function checkWhole(results: readonly Copy[], { queues }: Lifetimes, end: number, report: ReportViolation): void {
   const missing = results.filter(({ queue, deliveries }) => deliveries.length === 0 && keepsAll(queues.get(queue)));
   for (const { message, queue } of missing)
-    report('torn', end, message.id, `never came to ${queue}, though its transaction has happened`);
+    report('torn', end, message.id, `never arrived in ${queue}, though its transaction was committed`);
 }
 
 /** Whether every message of this queue is shown to a client before it may disappear. */
@@ -92,7 +92,7 @@ function checkInput(
       'duplicate',
       knownAt,
       message.id,
-      `was acked in ${queue} by ${happened} transactions, and each has happened`,
+      `was acked in ${queue} by ${happened} transactions, all of which were committed`,
     );
   if (attempts > 1) return;
   // A consumer that began earlier may have had the message in flight for a long time.
@@ -102,5 +102,5 @@ function checkInput(
   if (!drained || happened > 0 || surePublish < 0 || !keepsAll(lifetimes.queues.get(queue))) return;
   const hasEnded = deliveries.some(({ place, settlement }) => settlement === 'ack' && !acked.has(place));
   if (!hasEnded && !isHeld(copy, lifetimes))
-    report('lost', end, message.id, `is gone from ${queue}, though no transaction that acked it has happened`);
+    report('lost', end, message.id, `is missing from ${queue}, though no committed transaction acked it`);
 }

@@ -4,6 +4,7 @@
 // prefetch escape a purge or a get, pass an urgent message, or count as failed without a reason.
 
 import type { Copy, Gathered, SeenDelivery } from './copies.ts';
+import { countOf } from './count-of.ts';
 import type { HistoryEvent } from './events.ts';
 import { type Lifetimes, never, type QueueLifetime } from './lifetimes.ts';
 import type { ReportViolation } from './violations.ts';
@@ -49,7 +50,7 @@ function checkEmptied(
     });
     const heldMax = sum(holders(queue, answered).map(({ prefetch }) => prefetch));
     if (later.length <= heldMax) continue;
-    const text = `delivered ${later.length} earlier messages after a ${operation.kind} had left or found it empty; consumers may have had ${heldMax}`;
+    const text = `delivered ${countOf(later.length, 'earlier message')} after a ${operation.kind} had left or found it empty; its consumers could have prefetched at most ${heldMax}`;
     report(operation.kind === 'purge' ? 'back' : 'hidden', answered, queue.name, text);
   }
 }
@@ -69,7 +70,7 @@ function checkUrgent(queue: QueueLifetime, copies: readonly Copy[], report: Repo
         'order',
         place,
         message.id,
-        `was urgent, and ${consumer.name} got ${passing.length} other messages after its confirm`,
+        `had high priority, but ${countOf(passing.length, 'other message')} overtook it at ${consumer.name} after it was confirmed`,
       );
   }
 }
@@ -89,7 +90,7 @@ function checkFailures(
   });
   const failedMax = sum(queue.consumers.map(({ prefetch }) => prefetch));
   if (sum(failures) <= failedMax) return;
-  const text = `counted ${sum(failures)} failed deliveries of ended consumers, which may have had ${failedMax}`;
+  const text = `counted ${countOf(sum(failures), 'failed delivery', 'failed deliveries')} for closed consumers, which could have prefetched at most ${failedMax}`;
   report('overcounted', events.length, queue.name, text);
 }
 
