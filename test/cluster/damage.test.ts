@@ -118,7 +118,7 @@ describe('damage that is found when an entry is read', () => {
     const seen = new Set<string>();
     for (const lease of leases()) seen.add((await readMessage(cluster, victim, lease)).body.replace(/\.+$/, ''));
     expect(seen.size).toBe(100);
-    const isRebuilt = () => victim.logs.some(({ event }) => event === 'a replica is built anew');
+    const isRebuilt = () => victim.logs.some(({ event }) => event === 'rebuilding a replica');
     expect(await cluster.until(isRebuilt, 5_000)).toBe(true);
     expect(await cluster.until(() => areWell(cluster), 30_000)).toBe(true);
     expect(cluster.nodes.every((row) => row.fatal === null)).toBe(true);
@@ -155,7 +155,7 @@ describe('damage on a majority', () => {
     for (const row of victims) {
       const status = groupOf(row, broken.shard);
       expect(status.halted).toContain(paths.find((path) => path.startsWith(`snapshots/${broken.shard}-`)));
-      expect(status.waitsFor).toContain('no other node');
+      expect(status.waitsFor).toContain('no known leader on another node');
       // The log's files still have their content.
       const now = new Set(row.disk.paths().map(({ path }) => path));
       for (const { path, bytes } of before.get(row.node)!)

@@ -114,7 +114,7 @@ describe('the processes of a node', () => {
     const isGone = () => members[1]!.every((node) => stateOf(node) === 'gone');
     expect(await cluster.until(isGone, 60_000)).toBe(true);
     for (const node of [surplus, ...members[1]!])
-      expect(cluster.node(node).fatal?.message).toContain('has left the cluster for good');
+      expect(cluster.node(node).fatal?.message).toContain('has permanently left the cluster');
   });
 });
 

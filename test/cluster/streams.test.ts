@@ -215,9 +215,9 @@ describe('a replica that lacks records', () => {
     expect(await readAll(node, stream)).toEqual(bodies(0, 300));
     await within(() => before.every((name) => numbers(node).includes(name)), 'the segments are back');
     const copies = () =>
-      cluster.node(node).logs.filter(({ event }) => event.startsWith('records of streams were copied'));
+      cluster.node(node).logs.filter(({ event }) => event.startsWith('stream records were copied'));
     await within(() => copies().length === 2, 'both were copied');
-    expect(cluster.node(node).logs.filter(({ event }) => event.includes('built anew'))).toEqual([]);
+    expect(cluster.node(node).logs.filter(({ event }) => event.includes('rebuil'))).toEqual([]);
   }, 60_000);
 
   test('is rebuilt if the whole log of streams is lost, and does not vote as if it were new', async () => {
@@ -230,7 +230,7 @@ describe('a replica that lacks records', () => {
     for (const { path } of disk.paths()) if (path.startsWith('streams/')) disk.put(path, null);
     await cluster.restart(node);
     await within(
-      () => cluster.node(node).logs.some(({ event }) => event === 'a replica was built anew'),
+      () => cluster.node(node).logs.some(({ event }) => event === 'a replica was rebuilt'),
       'the rebuild',
     );
     await publish(2, stream, 100, 120);

@@ -146,7 +146,7 @@ describe('warren node', () => {
     for (const flags of [nodeFlags(), startFlags()]) {
       const run = warren(flags);
       expect(await run.end).toBe(1);
-      expect(run.errors).toMatch(/^warren: data folder .*n1\/processes cannot be read \(ENOTDIR\).*\n$/);
+      expect(run.errors).toMatch(/^warren: data directory .*n1\/processes cannot be read \(ENOTDIR\).*\n$/);
     }
   });
 
@@ -280,7 +280,7 @@ describe.skipIf(
     const short = { WARREN_STOP_MILLISECONDS: '200', WARREN_HAND_OVER_MILLISECONDS: '100' };
     const run = warren(startFlags(), 'ignore', { env: { ...environment, ...short } });
     expect(await run.end).toBe(1);
-    expect(run.errors).toContain(`in use by process ${killed.pid}, which is ending`);
+    expect(run.errors).toContain(`in use by process ${killed.pid}, which is shutting down`);
   });
 
   it.each(['whole node', 'second process', 'parent'] as const)(
@@ -295,7 +295,7 @@ describe.skipIf(
         '--hand.over.milliseconds=100',
       ]);
       await expect.poll(() => run.errors + run.output).not.toBe('');
-      expect(run.errors).toContain(`in use by process ${killed.pid}, which is ending`);
+      expect(run.errors).toContain(`in use by process ${killed.pid}, which is shutting down`);
       expect(await run.end).toBe(70);
       expect(files()).toEqual(before);
     },

@@ -218,7 +218,7 @@ describe('a cluster', { timeout: 300_000 }, () => {
     const plain = connect(peerPort, '127.0.0.1');
     plain.write('WRRN');
     expect(await new Promise((resolve) => plain.once('data', (chunk) => resolve(`${chunk}`)))).toContain(
-      'connects without TLS',
+      'connected without TLS',
     );
     plain.destroy();
     const ca = readFileSync(path('second.pem'));
@@ -248,9 +248,9 @@ describe('a cluster', { timeout: 300_000 }, () => {
         .toBe(true);
     };
     // Node 2 trusts the second authority alone.
-    await refused('first-3', 'the certificate of CN=n3 is signed by no authority that counts here');
+    await refused('first-3', 'the certificate of CN=n3 is not signed by a trusted CA');
     await refused('expired', 'the certificate of CN=n3 has expired');
-    await refused('second-2', 'is for CN=n2, not for node n3');
+    await refused('second-2', 'was issued for CN=n2, not for node n3');
   });
 });
 

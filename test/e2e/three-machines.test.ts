@@ -71,7 +71,7 @@ test('nodes on three machines form a cluster', async (context) => {
     nodes.push(node);
   }
   context.onTestFailed(() => console.error(printed.join('')));
-  await until(() => printed.join('').split('the node accepts clients').length === 4, 60_000);
+  await until(() => printed.join('').split('the node is accepting clients').length === 4, 60_000);
 
   const [, user] = /^default\.user = (\S+)/m.exec(settings!)!;
   const [, password] = /^default\.password = (\S+)/m.exec(settings!)!;

@@ -36,7 +36,7 @@ const cluster = useCluster({
 });
 const node = () => cluster().nodes[0]!;
 /** The second process has taken its shard. */
-const isSpread = () => node().output(Number.POSITIVE_INFINITY).includes('a replica has moved away');
+const isSpread = () => node().output(Number.POSITIVE_INFINITY).includes('a replica has moved to another node');
 beforeAll(() => until(isSpread, 120_000), 150_000);
 
 async function api(method: string, path: string, body?: object) {

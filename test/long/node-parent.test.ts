@@ -68,7 +68,7 @@ it('gives both processes clients, also those with TLS, and shows them as clients
 }, async () => {
   await expect.poll(processes, waiting).toHaveLength(2);
   // A process is a member before it takes connections.
-  await expect.poll(() => node.output(Infinity).match(/the node accepts clients/g), waiting).toHaveLength(2);
+  await expect.poll(() => node.output(Infinity).match(/the node is accepting clients/g), waiting).toHaveLength(2);
   const ca = readFileSync(join(folder, 'node.pem'));
   const connections: ChannelModel[] = [];
   for (const url of [node.url, node.url, ...Array(2).fill(`amqps://guest:guest@localhost:${amqpsPort}`)])

@@ -97,7 +97,7 @@ test('five nodes with the replication raised to 5 lose two, and no message; then
   edited = { WARREN_REPLICATION: '1' };
   lost[1]!.start();
   await cluster().waitHealthy(lost);
-  expect(lost[1]!.output(1_000)).toContain('ignores the setting replication');
+  expect(lost[1]!.output(1_000)).toContain('the replication setting is ignored');
   expect(await said('cluster replication 3 --wait 2m')).toBe('replication 3: every shard has 3 replicas\n');
   expect(await kafkaFactors()).toEqual([3]);
   await write('lowered');

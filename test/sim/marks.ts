@@ -66,14 +66,14 @@ export class Marks {
 
 /** Finds marks in a node's log line. */
 export function markLog(marks: Marks, event: string): void {
-  if (event.startsWith('lease on the metadata lost')) marks.hit('lease on the metadata lost');
-  if (event.startsWith('this node was declared gone')) marks.hit('node fenced');
-  if (event.startsWith('the process of a node has died')) marks.hit('dead process fenced');
-  if (event === 'node joins') marks.hit('node joined');
-  if (event.startsWith('a replica has moved away')) marks.hit('replica moved away');
-  if (event === 'shards are made') marks.hit('group made');
-  if (event.startsWith('a shard takes no more queues')) marks.hit('group sealed');
-  if (event.includes('leadership given up')) marks.hit('leadership given up by a disk');
+  if (event.startsWith('metadata lease lost')) marks.hit('lease on the metadata lost');
+  if (event.startsWith('the cluster declared this node unreachable')) marks.hit('node fenced');
+  if (event.startsWith('a node process has died')) marks.hit('dead process fenced');
+  if (event === 'a node is joining the cluster') marks.hit('node joined');
+  if (event.startsWith('a replica has moved to another node')) marks.hit('replica moved away');
+  if (event === 'creating shards') marks.hit('group made');
+  if (event.startsWith('a shard no longer accepts new queues')) marks.hit('group sealed');
+  if (event.includes('giving up leadership')) marks.hit('leadership given up by a disk');
 }
 
 /** Finds marks in the clients' events of a whole run. */

@@ -369,8 +369,8 @@ class Run {
   // ---- log lines of nodes
 
   #logged(node: number, event: string, { group, error, stack }: Readonly<Record<string, unknown>>): void {
-    if (event.startsWith('a replica has moved away')) this.#isDropping = true;
-    if (event.startsWith('records of streams are damaged') && !this.#damaged.has(node))
+    if (event.startsWith('a replica has moved to another node')) this.#isDropping = true;
+    if (event.startsWith('stream records on this node are damaged') && !this.#damaged.has(node))
       this.#pendingError ??= new ViolationError('damage', `node ${node} lost a segment of group ${group}: ${error}`);
     if (event === 'group' && stack !== undefined && !this.#damaged.has(node))
       this.#pendingError ??= new ViolationError('halt', `node ${node} halted group ${group}: ${error}\n${stack}`);

@@ -585,7 +585,7 @@ export class World implements FaultTarget, ClientWorld {
     this.trace.line(hostOf(node), `${level} ${event} ${JSON.stringify(shown)}`);
     if (stack !== undefined) this.trace.comment(hostOf(node), String(stack));
     markLog(this.marks, event);
-    if (event.startsWith('the process of a node has died')) {
+    if (event.startsWith('a node process has died')) {
       const { peer, incarnation } = details as { readonly peer: number; readonly incarnation: number };
       const running = this.#machines.get(peer)?.process?.cluster?.incarnation ?? 0;
       this.invariants.reportedDead(peer, incarnation, running);

@@ -64,7 +64,7 @@ test('an entry is in the result only with all entries that were committed before
 test('leaders commit again if the coordinator falls silent, and the attempt fails', async () => {
   const world = createWorld(1);
   world.clock.after(1, () => (world.isCoordinatorSilent = true));
-  expect(await world.find()).toContain('does not answer');
+  expect(await world.find()).toContain('is not responding');
   expect(world.appended).toBeGreaterThan(600);
 });
 
@@ -72,5 +72,5 @@ test('the attempt fails if a leader has lost its term meanwhile', async () => {
   const world = createWorld(1);
   const leader = world.leaders[1]!;
   leader.limitCommit = () => void leader.raft.term++;
-  expect(await world.find()).toContain('the leader of group 2 has changed');
+  expect(await world.find()).toContain('the leader of Raft group 2 has changed');
 });

@@ -42,9 +42,9 @@ it('is the same after each start, and after a crash', async () => {
 
 describe('a missing or wrong key', () => {
   it.each([
-    ['none', {}, /are encrypted\. Give the key with encryption\.key\.file/],
-    ['another', { key: second }, /encrypted with key \w{16}, and the given one is \w{16}/],
-    ['two others', { key: second, oldKey: third }, /the given one is \w{16} and \w{16}/],
+    ['none', {}, /are encrypted\. Set encryption\.key\.file to the key file/],
+    ['another', { key: second }, /encrypted with key \w{16}, but the node is configured with \w{16}/],
+    ['two others', { key: second, oldKey: third }, /the node is configured with \w{16} and \w{16}/],
   ])('is refused, and nothing changes: %s', async (_name, keys, text) => {
     const { disk } = await started();
     const before = contents(disk);
@@ -88,7 +88,7 @@ it('is not replaced by a new one while files need it', async () => {
   await append(log, write(1, { entries: entries(1, 1, 3, 1) }));
   await log.close();
   for (const path of nodeKeyPaths) await disk.remove(path);
-  const lost = { code: 'locked', message: expect.stringContaining('Put back the files') };
+  const lost = { code: 'locked', message: expect.stringContaining('Restore the files') };
   await expect(open(disk, { key: first })).rejects.toMatchObject(lost);
   expect(disk.paths().filter(({ path }) => path.startsWith('encryption'))).toEqual([]);
 });

@@ -246,7 +246,7 @@ describe('the driver of dead letters', () => {
     world.held.pop()!([letter]);
     world.drive();
     world.held.pop()!([null]);
-    expect(world.halted?.message).toMatch(/is owed to others and cannot be read/);
+    expect(world.halted?.message).toMatch(/is waiting to be forwarded but cannot be read/);
   });
 
   test('lets go what a dropped group would have got', () => {

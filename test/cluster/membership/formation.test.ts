@@ -251,10 +251,10 @@ describe('a node without its data', () => {
     expect(await founders.clock.runUntil(() => row.outcome !== null, 5_000)).toBe(true);
     expect(row.outcome).toBeInstanceOf(FormationError);
     expect((row.outcome as Error).message).toMatch(
-      /node n1: its data folder is empty, but node n3 belongs to a cluster/,
+      /node n1: its data directory is empty, but node n3 belongs to an existing cluster/,
     );
     expect(row.prepared).toBeNull();
-    expect(founders.refusals).toContain('n3: node n1 has an empty data folder');
+    expect(founders.refusals).toContain('n3: node n1 has an empty data directory');
   });
 });
 
@@ -284,7 +284,7 @@ describe('a node that a member of another cluster calls', () => {
     );
     await caller.start();
     await clock.run(100);
-    expect([caller.isUp(1), refusals]).toEqual([false, ['refused by the other side: belongs to another cluster']]);
+    expect([caller.isUp(1), refusals]).toEqual([false, ['rejected by the peer: the nodes belong to different clusters']]);
     return cluster.node(1).fatal;
   }
 

@@ -189,7 +189,7 @@ describe('A node that joins', () => {
     cluster.isReady = false;
     await cluster.open(2);
     await cluster.run(2_000);
-    expect(cluster.reports.some((reason) => reason.includes('not ready itself'))).toBe(true);
+    expect(cluster.reports.some((reason) => reason.includes('the contacted node is not ready yet'))).toBe(true);
     expect(asked.outcome).toBeNull();
     cluster.isReady = true;
     await cluster.run(2_000, () => asked.outcome !== null);
@@ -228,7 +228,7 @@ describe('A node that joins', () => {
     const asked = cluster.ask('n4');
     await cluster.run(5_000, () => asked.outcome !== null);
     expect(asked.outcome).toMatchObject({ node: 4 });
-    expect(cluster.reports.join()).toContain('no majority');
+    expect(cluster.reports.join()).toContain('no quorum');
   });
 
   it('replaces another node, which leaves with it', async () => {
@@ -268,7 +268,7 @@ describe('A node that joins', () => {
     await cluster.run(1_000);
     expect(asked.outcome).toBeNull();
     expect(asked.joining.waitingFor()).toContain(
-      'more than one process for a node (node.processes) is available once every node runs this release (not yet: n1, n2, n3)',
+      'running more than one process per node (node.processes) is available once every node runs this release (not yet: n1, n2, n3)',
     );
     expect([...cluster.bench.machine.members()].length).toBe(3);
     const opened = [1, 2, 3].map((node) => ({ ...openNode(1, node), machineVersion: 11 }));
@@ -292,7 +292,7 @@ describe('A node that joins', () => {
 
     const asked = cluster.ask('n1/2', { ...process, uuid: 'of an empty folder' });
     await cluster.run(1_000);
-    expect(asked.joining.waitingFor()).toContain('n1/2 still runs with other data');
+    expect(asked.joining.waitingFor()).toContain('n1/2 is still running with different data');
     const stateOf = (node: number) => cluster.bench.machine.member(node)?.state;
     expect(stateOf(4)).toBe('member');
 
@@ -315,7 +315,7 @@ describe('A node that joins', () => {
     expect(asked.outcome).toBeNull();
     const told = cluster.reports.join('; ');
     expect(told).toContain('wrong cluster secret');
-    expect(told).toContain('has no cluster.secret');
+    expect(told).toContain('no cluster.secret is set');
     expect([...cluster.bench.machine.members()].length).toBe(3);
     asked.joining.cancel();
   });

@@ -90,7 +90,7 @@ describe('nodes that join and leave', () => {
     expect(await cluster.leave(through.node, node, alive().length <= 2)).toBeNull();
     const row = cluster.node(node);
     expect(await cluster.until(() => row.fatal !== null, 60_000), `n${node} ends`).toBe(true);
-    expect(row.fatal!.message).toContain(`n${node}) has left the cluster for good`);
+    expect(row.fatal!.message).toContain(`n${node}) has permanently left the cluster`);
     cluster.kill(node);
     expect(await cluster.until(() => state(node) === 'gone', 10_000)).toBe(true);
   };
@@ -173,7 +173,7 @@ describe('nodes that join and leave', () => {
     for (let group = 1; group <= shards; group++) expect(metadata().placement(group)!.voters).toEqual([1, 2, node]);
     await cluster.restart(3);
     expect(await cluster.until(() => cluster.node(3).fatal !== null, 10_000)).toBe(true);
-    expect(cluster.node(3).fatal!.message).toContain('has left the cluster for good');
+    expect(cluster.node(3).fatal!.message).toContain('has permanently left the cluster');
     cluster.kill(3);
     await expectNothingLost();
   });

@@ -28,8 +28,8 @@ it('tells once that publishers wait, however often the lease is lost, and once t
   }
   clock.advance(60_000);
   expect(warnings).toEqual([
-    '1: lease on the metadata lost, publishers wait {}',
-    '37: lease on the metadata held again, publishers continue {"seconds":32}',
+    '1: metadata lease lost; publishers are blocked {}',
+    '37: metadata lease regained; publishers are unblocked {"seconds":32}',
   ]);
   lose(1_200);
   clock.advance(5_000);

@@ -147,7 +147,7 @@ describe('a relay', () => {
     reported.length = 0;
     received().frame(2, 1, 'bulk', FrameKind.relay, wire.encodeRelay(3, FrameKind.relayed));
     received().frame(2, 1, 'bulk', FrameKind.relayed, wire.encodeRelayed(3, 1, FrameKind.relay));
-    expect(reported).toEqual(['frame not understood', 'frame not understood']);
+    expect(reported).toEqual(['cannot decode a frame from a peer', 'cannot decode a frame from a peer']);
   });
 });
 

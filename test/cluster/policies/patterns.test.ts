@@ -95,8 +95,8 @@ describe('a pattern', () => {
 
   it.each([
     ['[a', /cannot be used: missing closing/],
-    ['a(?!b)', /lookahead is only possible right behind a leading \^/],
-    ['(?!amq).*', /lookahead is only possible/],
+    ['a(?!b)', /lookahead is supported only directly after a leading \^/],
+    ['(?!amq).*', /lookahead is supported only/],
     ['(?<!a)b', /lookbehind is not/],
     ['(a)\\1', /invalid escape/],
     ['(a{1000}){1000}', /invalid repeat/],

@@ -47,7 +47,7 @@ function answerWho(cluster: MemoryCluster, nodes = [1, 2, 3]): void {
 const answersOf = (nodes: readonly number[], body: unknown = null) =>
   nodes.map((node) => ({ node, value: { node, body } }));
 const notUnderstood = (cluster: MemoryCluster) =>
-  cluster.nodes.flatMap(({ logs }) => logs.filter(({ event }) => event === 'frame not understood'));
+  cluster.nodes.flatMap(({ logs }) => logs.filter(({ event }) => event === 'cannot decode a frame from a peer'));
 
 describe('a question to all nodes', () => {
   test('is answered by each, the asking one included, in a few round trips', async () => {
@@ -257,8 +257,8 @@ test('a question that is too large, or answered already, is an error of its call
   const cluster = await started(931);
   const { cluster: node } = cluster.node(1);
   await expect(node.ask('who', 'x'.repeat(100_000), { milliseconds: 100 })).rejects.toThrow(
-    'question who has 100002 bytes, 65536 are allowed',
+    'RPC request who is 100002 bytes; the limit is 65536',
   );
   node.answer('who', () => 1);
-  expect(() => node.answer('who', () => 2)).toThrow('questions named who are answered already');
+  expect(() => node.answer('who', () => 2)).toThrow('RPC who already has a handler');
 });

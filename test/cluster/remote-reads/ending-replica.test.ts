@@ -53,7 +53,7 @@ test.each([
   const answers: string[] = [];
   ask(row, lease, (answer) => answers.push(answer));
   await cluster.clock.run(5_000);
-  expect(row.logs.map(({ event }) => event)).toContain('a replica is built anew');
+  expect(row.logs.map(({ event }) => event)).toContain('rebuilding a replica');
   expect(answers).toEqual(['there']);
 });
 
@@ -69,8 +69,8 @@ test.each(['bytes', 'an error'])('a read outlasts a whole rebuild, and ends with
   ends['is rebuilt'](row);
   await cluster.clock.run(10_000);
   expect(answers).toEqual(['there']);
-  const rebuilds = row.logs.map(({ event }) => event).filter((event) => event.includes('built anew'));
-  expect(rebuilds).toEqual(['a replica is built anew', 'a replica was built anew']);
+  const rebuilds = row.logs.map(({ event }) => event).filter((event) => event.includes('rebuil'));
+  expect(rebuilds).toEqual(['rebuilding a replica', 'a replica was rebuilt']);
 });
 
 test('a replica moves to a new node', async () => {
@@ -90,7 +90,7 @@ test('a replica moves to a new node', async () => {
     }
   }
   await cluster.join(1);
-  const hasMoved = () => cluster.nodes.some(({ logs }) => logs.some(({ event }) => event.includes('has moved away')));
+  const hasMoved = () => cluster.nodes.some(({ logs }) => logs.some(({ event }) => event.includes('has moved to another node')));
   expect(await cluster.until(hasMoved, 60_000)).toBe(true);
   await cluster.clock.run(500);
   expect([...answers]).toEqual(['there']);

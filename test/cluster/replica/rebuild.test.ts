@@ -92,7 +92,7 @@ describe('an entry at which machines fail', () => {
     }
     const answer = rebuild(cluster.node(node), poisoned.shard);
     expect(await cluster.until(() => answer() !== undefined, 1_000)).toBe(true);
-    expect(answer()).toContain('no other node');
+    expect(answer()).toContain('no known leader on another node');
     for (const row of cluster.nodes) cluster.kill(row.node);
     for (const row of cluster.nodes) await cluster.restart(row.node);
     expect(await cluster.until(() => halted().length >= 2, 10_000)).toBe(true);
@@ -265,17 +265,17 @@ describe('a replica that is rebuilt', () => {
       return answer();
     };
     const leader = cluster.leaderOf(queue.shard)!;
-    expect(await answerOf(leader, queue.shard)).toContain('leads');
+    expect(await answerOf(leader, queue.shard)).toContain('this node is the leader');
     expect(await answerOf(leader, 99)).toContain('no replica');
     const [left, ...gone] = followersOf(cluster, queue.shard);
     for (const row of [leader, ...gone]) cluster.kill(row.node);
     await cluster.clock.run(3_000);
-    expect(await answerOf(left!, queue.shard)).toContain('no other node');
+    expect(await answerOf(left!, queue.shard)).toContain('no known leader on another node');
     expect(groupOf(left!, queue.shard).halted).toBeNull();
     const lonely = new MemoryCluster(1, 78);
     await lonely.start();
     const alone = rebuild(lonely.node(1), 1);
     await lonely.until(() => alone() !== undefined, 1_000);
-    expect(alone()).toContain('leads');
+    expect(alone()).toContain('this node is the leader');
   });
 });

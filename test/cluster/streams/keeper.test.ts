@@ -102,7 +102,7 @@ it('a segment that cannot be written pauses its own copy, for longer each time, 
 
 it('obsolete segments are removed while a full disk takes no copy', async () => {
   const run = failingKeeper(Object.assign(new Error('full'), { code: 'ENOSPC' }));
-  expect(await run(500)).toEqual(['removed 1', 'no room to copy streams']);
+  expect(await run(500)).toEqual(['removed 1', 'not enough disk space to copy stream records']);
 });
 
 it('a disk that fails to write a segment ends the process', async () => {

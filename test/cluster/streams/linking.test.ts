@@ -151,7 +151,7 @@ test('a file system without links gets copies, and one line in the log', async (
   const stream = await declare(1, 's');
   await alternate([stream], 70, 10);
   expect(copiedBytes(1)).toBeGreaterThan(3 * rangeBytesMax);
-  expect([disk.counts.link, eventsOf(1, /no hard links/).length]).toEqual([1, 1]);
+  expect([disk.counts.link, eventsOf(1, /does not support hard links/).length]).toEqual([1, 1]);
   expect(await readAll(1, stream)).toEqual(bodies(0, 70, recordBytes));
 });
 
@@ -405,7 +405,7 @@ test('repair and removal do not wait for the packing that compaction waits for',
   disk.put(ofGroup(kept)[0]!.path, null);
   await cluster.restart(leader);
   slowDown();
-  await within(() => eventsOf(leader, /^records .* from another node$/).length > 0, 'the repair', 4_000);
+  await within(() => eventsOf(leader, /^stream records .* from another node$/).length > 0, 'the repair', 4_000);
   expect(filesOn(leader, '.log').length, 'packing has not ended').toBeGreaterThan(6);
 });
 
@@ -420,7 +420,7 @@ test('compaction does not wait for packing that finds no room', async () => {
   await remove(gone);
   expect(copiedBytes(1)).toBeLessThan(recordBytes);
   await within(() => copiedBytes(1) > 15 * recordBytes, 'the clean range');
-  expect(eventsOf(1, /no room to copy/)).not.toEqual([]);
+  expect(eventsOf(1, /not enough disk space to copy/)).not.toEqual([]);
 });
 
 test('a leader that dies before it offers a clean range keeps no segment of it', async () => {
@@ -512,7 +512,7 @@ test('turning on encryption takes little room, and leaves no plain record', asyn
   await restartAll();
   await cluster.clock.run(30_000);
   expect(disk.paths().filter(({ path }) => disk.contents(path).includes('17.17.17.'))).toEqual([]);
-  expect(eventsOf(1, /no room/)).toEqual([]);
+  expect(eventsOf(1, /not enough disk space/)).toEqual([]);
   for (const stream of streams) expect(await readAll(1, stream)).toEqual(bodies(0, 150, recordBytes));
 });
 

@@ -69,20 +69,20 @@ describe('handshake', () => {
   it('refuses a peer of another cluster, name, target or secret', () => {
     const cases: [HandshakeParty, HandshakeParty, string][] = [
       [party(1, {}, 'x'), party(2), 'wrong cluster secret'],
-      [party(1, { clusterId: 'd' }), party(2), 'belongs to another cluster'],
-      [party(1), party(3), 'node 2 is not here, this is node 3'],
-      [party(2), party(2), 'claims to be node 2 as well'],
+      [party(1, { clusterId: 'd' }), party(2), 'the nodes belong to different clusters'],
+      [party(1), party(3), 'a connection for node 2 reached node 3'],
+      [party(2), party(2), 'both nodes claim to be node 2'],
       [party(1), { ...party(2), check: () => 'unwelcome' }, 'unwelcome'],
     ];
     for (const [near, far, reason] of cases) {
       const ends = converse(dialler(near), createAcceptHandshake(far));
       expect(reasonOf(ends.acceptor)).toBe(reason);
-      expect(reasonOf(ends.dialler)).toBe(`refused by the other side: ${reason}`);
+      expect(reasonOf(ends.dialler)).toBe(`rejected by the peer: ${reason}`);
     }
     const cautious = converse(dialler({ ...party(1), check: () => 'unwelcome' }), createAcceptHandshake(party(2)));
     expect(reasonOf(cautious.dialler)).toBe('unwelcome');
     const renamed = converse(dialler(party(1)), createAcceptHandshake(party(2, { name: 'other' })));
-    expect(reasonOf(renamed.dialler)).toBe('node 2 (other) answered where node 2 (n2) should be');
+    expect(reasonOf(renamed.dialler)).toBe('node 2 (other) responded at the address of node 2 (n2)');
   });
 
   it('detects every changed bit', () => {
@@ -135,7 +135,7 @@ describe('handshake', () => {
       if (number === 1) bytes[7] = bytes[8] = 9;
       return bytes;
     });
-    expect(reasonOf(ends.acceptor)).toBe('no common version: 9 to 9 offered, 1 to 1 known');
+    expect(reasonOf(ends.acceptor)).toBe('no common protocol version: 9 to 9 offered, 1 to 1 supported');
   });
 
   it('does not answer invalid data, keeps little of it, and logs no control characters', () => {
@@ -143,7 +143,7 @@ describe('handshake', () => {
       for (const side of [createAcceptHandshake(party(2)), dialler(party(1))]) {
         const step = side.receive(Buffer.from(garbage, 'latin1'));
         if (garbage === 'W') expect(step.kind).toBe('wait');
-        else expect(step).toEqual({ kind: 'refused', reason: 'does not speak the protocol of peers', bytes: null });
+        else expect(step).toEqual({ kind: 'refused', reason: 'the remote side does not use the Warren peer protocol', bytes: null });
       }
     const header = Buffer.from('WRRN\x01\xff\xff', 'latin1');
     expect(createAcceptHandshake(party(2)).receive(header).kind).toBe('refused');
@@ -152,7 +152,7 @@ describe('handshake', () => {
     expect(createAcceptHandshake(party(2)).receive(Buffer.concat([hello, Buffer.from('x')])).kind).toBe('refused');
     const text = Buffer.from('\x1b[31mred\n');
     const refusal = Buffer.concat([Buffer.from(`WRRN\x03${String.fromCharCode(text.length)}\0`, 'latin1'), text]);
-    expect(reasonOf(dialler(party(1)).receive(refusal))).toBe('refused by the other side: ?[31mred?');
+    expect(reasonOf(dialler(party(1)).receive(refusal))).toBe('rejected by the peer: ?[31mred?');
   });
 });
 
@@ -170,6 +170,6 @@ it('that takes too long ends without a word, because the other side may have ope
   expire();
   expect([written.length, isClosed]).toEqual([2, true]);
   expect(outcomes).toEqual([
-    { kind: 'failed', reason: 'handshake took too long', isGone: false, isByCertificate: false },
+    { kind: 'failed', reason: 'the handshake timed out', isGone: false, isByCertificate: false },
   ]);
 });

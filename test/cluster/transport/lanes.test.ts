@@ -120,7 +120,7 @@ describe('outgoing lane', () => {
     expect(told).toEqual([]);
     expect(Buffer.concat(connection.written).length).toBe((20 * 5) / 2);
     for (let i = 0; i < silentTicksMax; i++) lane.tick();
-    expect(told).toEqual(['nothing was heard for too long']);
+    expect(told).toEqual(['the peer heartbeat timed out']);
     expect(connection.closed).toBe(1);
     connection.onClose(null);
     lane.tick();
@@ -132,7 +132,7 @@ describe('outgoing lane', () => {
     connection.onData(Buffer.from([0, 0]));
     expect(told).toEqual([]);
     connection.onData(frame(1, 3));
-    expect(told).toEqual(['sent frames on a lane that it did not dial']);
+    expect(told).toEqual(['the peer sent frames on a connection that it did not open']);
     expect(connection.closed).toBe(1);
   });
 
@@ -156,7 +156,7 @@ describe('incoming lane', () => {
     for (let i = 0; i < silentTicksMax; i++) lane.tick();
     expect([told, connection.written.length, kinds]).toEqual([[], 1, []]);
     lane.tick();
-    expect(told).toEqual(['nothing was heard for too long']);
+    expect(told).toEqual(['the peer heartbeat timed out']);
     expect(connection.closed).toBe(1);
   });
 
@@ -171,6 +171,6 @@ describe('incoming lane', () => {
   it('breaks at a frame over the limit', () => {
     const { connection, told, kinds } = openIncoming();
     connection.onData(Buffer.concat([frame(1, 1_000), frame(2, 1_001)]));
-    expect([kinds, told, connection.closed]).toEqual([[1], ['sent a frame over the limit'], 1]);
+    expect([kinds, told, connection.closed]).toEqual([[1], ['the peer sent a frame that exceeds the size limit'], 1]);
   });
 });

@@ -489,7 +489,7 @@ describe('transport: identity', () => {
   it('refuses another secret, cluster, name or unknown node, reports it on both sides, and keeps trying', async () => {
     const cases: [Partial<TransportOptions>, string][] = [
       [{ secret: 'guess' }, 'wrong cluster secret'],
-      [{ clusterId: 'other' }, 'belongs to another cluster'],
+      [{ clusterId: 'other' }, 'the nodes belong to different clusters'],
       [{ nodeName: 'impostor' }, 'node 2 is known as n2, not impostor'],
     ];
     for (const [changes, reason] of cases) {
@@ -499,7 +499,7 @@ describe('transport: identity', () => {
       clock.advance(3_000);
       expect([a.news, b.news]).toEqual([[], []]);
       expect(a.refusals).toContain(`127.0.0.1 ${reason}`);
-      expect(b.refusals).toContain(`127.0.0.1 refused by the other side: ${reason}`);
+      expect(b.refusals).toContain(`127.0.0.1 rejected by the peer: ${reason}`);
       // A refusal is reported once in ten seconds, not at every attempt.
       expect(new Set(a.refusals).size).toBe(a.refusals.length);
       clock.advance(11_000);
@@ -525,7 +525,7 @@ describe('transport: identity', () => {
     expect(a.transport.certificateProblem(2)).toBe('the certificate of CN=n2 has expired');
     proof = wrong[1]!;
     clock.advance(1_000);
-    expect(a.transport.certificateProblem(2)).toBe('the certificate of CN=n3 is not for node n2');
+    expect(a.transport.certificateProblem(2)).toBe('the certificate of CN=n3 is not valid for node n2');
     await b.transport.close();
     clock.advance(1_000);
     expect(a.transport.certificateProblem(2)).toBe(null);
@@ -552,7 +552,7 @@ describe('transport: identity', () => {
     const other = await start(2);
     clock.advance(3_000);
     expect([alone.news, other.news, alone.frames, other.frames]).toEqual([[], [], [], []]);
-    expect(alone.refusals).toEqual(['127.0.0.1 node 2 is not known here']);
+    expect(alone.refusals).toEqual(['127.0.0.1 node 2 is not a known cluster member']);
   });
 
   it('adds and removes peers while it runs, and finds one that has moved', async () => {
@@ -574,7 +574,7 @@ describe('transport: identity', () => {
     expect(a.news).toEqual(['up 2.1', 'up 3.1']);
     expect(b.news).toContain('down 1');
     expect(c.news.filter((text) => text === 'down 1')).toEqual([]);
-    expect(a.refusals).toContain('127.0.0.1 node 2 is not known here');
+    expect(a.refusals).toContain('127.0.0.1 node 2 is not a known cluster member');
   });
 
   it('tells a node that it has left the cluster, and believes that only from a peer with the secret', async () => {
@@ -582,7 +582,7 @@ describe('transport: identity', () => {
     const [a, b] = [await start(1, { peers: [] }), await start(2)];
     a.gone.add(2);
     clock.advance(3_000);
-    expect(b.news[0]).toBe('gone: refused by the other side: node 2 (n2) has left the cluster');
+    expect(b.news[0]).toBe('gone: rejected by the peer: node 2 (n2) has left the cluster');
     expect(a.news).toEqual([]);
     const other = simulate([1, 2]);
     const [guesser, member] = [await other.start(1, { peers: [], secret: 'guess' }), await other.start(2)];
@@ -598,7 +598,7 @@ describe('transport: identity', () => {
     const b = await start(2);
     clock.advance(1_000);
     expect([a.news, b.news]).toEqual([[], []]);
-    expect(b.refusals).toContain('127.0.0.1 refused by the other side: known under another UUID');
+    expect(b.refusals).toContain('127.0.0.1 rejected by the peer: known under another UUID');
     a.reject = () => null;
     clock.advance(1_000);
     expect([a.news, b.news]).toEqual([['up 2.1'], ['up 1.1']]);
@@ -615,7 +615,7 @@ describe('transport: identity', () => {
     clock.advance(2_000);
     expect([a.news.at(-1), older.news, newer.news]).toEqual(['down 2', [], ['up 1.1']]);
     expect(older.refusals).toContain(
-      '127.0.0.1 refused by the other side: incarnation 4 of node 2 is older than 5: its folder is an old copy, so a new node must replace it',
+      '127.0.0.1 rejected by the peer: incarnation 4 of node 2 is older than 5: its data directory is an old copy, so a new node must replace it',
     );
     expect(a.transport.incarnationOf(2)).toBe(5);
   });
@@ -634,7 +634,7 @@ describe('transport: identity', () => {
     expect(a.transport.incarnationOf(2)).toBe(2);
     expect([b.news, b.transport.isUp(1)]).toEqual([['up 1.1', 'down 1'], false]);
     expect(b.refusals).toContain(
-      '127.0.0.1 refused by the other side: incarnation 1 of node 2 is older than 2: its folder is an old copy, so a new node must replace it',
+      '127.0.0.1 rejected by the peer: incarnation 1 of node 2 is older than 2: its data directory is an old copy, so a new node must replace it',
     );
   });
 
@@ -657,7 +657,7 @@ describe('transport: identity', () => {
     expect(closed).toEqual([0]);
     clock.advance(600);
     expect(closed).toEqual([0, 1]);
-    expect(a.refusals).toEqual(['127.0.0.1 does not speak the protocol of peers', '127.0.0.1 handshake took too long']);
+    expect(a.refusals).toEqual(['127.0.0.1 the remote side does not use the Warren peer protocol', '127.0.0.1 the handshake timed out']);
     for (let i = 2; i < 72; i++) dial(i, '');
     clock.advance(10);
     expect(closed).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
@@ -683,7 +683,7 @@ describe('transport: identity', () => {
     const listener = await network.endpoint('node2').listen({ host: '127.0.0.1', port: 7002 }, () => {});
     const a = await start(1);
     clock.advance(1_500);
-    expect(a.refusals).toEqual(['127.0.0.1 handshake took too long']);
+    expect(a.refusals).toEqual(['127.0.0.1 the handshake timed out']);
     await listener.close();
     network.crash('node2');
     await start(2);

@@ -54,7 +54,7 @@ describe('declareQueue', () => {
   });
 
   it('refuses an option that would have no effect', async () => {
-    await expect(client.declareQueue('urgent', { maxPriority: 5 } as object)).rejects.toThrow('no option maxPriority');
+    await expect(client.declareQueue('urgent', { maxPriority: 5 } as object)).rejects.toThrow('unknown option maxPriority');
   });
 
   it('asks another node when one gives no answer', async () => {
@@ -192,7 +192,7 @@ describe('a login', () => {
 
   it('is one for all nodes', () => {
     const urls = [...urlsOf('guest:guest').slice(1), ...urlsOf('other:x').slice(0, 1)];
-    expect(() => new WarrenClient({ urls })).toThrow('urls name several users');
+    expect(() => new WarrenClient({ urls })).toThrow('urls contain different credentials');
   });
 });
 

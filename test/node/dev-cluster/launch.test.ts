@@ -320,7 +320,7 @@ describe('a launcher', () => {
     expect(lines.pop()).toContain(`in use by process ${process.pid}`);
     opened.folder.release();
     expect(await start(options).done).toBe(1);
-    expect(lines.pop()).toContain('belongs to a cluster of the nodes 1=n1, not of 1=n1,2=n2,3=n3');
+    expect(lines.pop()).toContain('belongs to a cluster with the nodes 1=n1, not 1=n1,2=n2,3=n3');
     expect(readdirSync(root)).toEqual(['n1']);
   });
 

@@ -139,7 +139,7 @@ describe('a data folder', () => {
       folder.release();
     }
     const listed = config('--node.name', 'n4', '--cluster.nodes', '4=n4@h:1');
-    expect(refusedUntouched(listed)).toContain('joined its cluster: start it without cluster.nodes');
+    expect(refusedUntouched(listed)).toContain('joined an existing cluster: start it without cluster.nodes');
     expect(refusedUntouched(config('--node.name', 'n4', '--node.number', '5'))).toContain('not to node 5');
   });
 
@@ -207,7 +207,7 @@ describe('a data folder', () => {
     const rescued = open(rescue());
     rescued.rescue();
     rescued.release();
-    expect(checkDataFolder(config())).toContain('can never be part of its cluster again');
+    expect(checkDataFolder(config())).toContain('can never rejoin its cluster');
     open(rescue()).release();
   });
 
@@ -232,7 +232,7 @@ describe('a data folder', () => {
       'belongs to node 1 "n1", not to node 2 "n1"',
     );
     const grown = ['--cluster.nodes', '1=n1@a:1,2=n2@b:1', '--node.name', 'n1', '--cluster.secret', 'x'.repeat(16)];
-    expect(refusedUntouched(config(...grown))).toContain('belongs to a cluster of the nodes 1=n1, not of 1=n1,2=n2');
+    expect(refusedUntouched(config(...grown))).toContain('belongs to a cluster with the nodes 1=n1, not 1=n1,2=n2');
   });
 
   it('is refused if it is damaged, from another version, or not a data folder', () => {

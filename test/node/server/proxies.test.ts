@@ -146,8 +146,8 @@ describe('a port behind load balancers', () => {
     expect(await visit(['127.0.0.1'], {}, plainly('AMQP'))).toBeNull();
     expect(await visit(['127.0.0.1'], {}, plainly('PROXY '), 300)).toBeNull();
     expect(warnings).toMatchObject([
-      { proxy: '127.0.0.1', problem: 'it does not begin with the PROXY protocol' },
-      { problem: 'the PROXY header took too long' },
+      { proxy: '127.0.0.1', problem: 'the connection did not start with a valid PROXY header' },
+      { problem: 'timed out waiting for the PROXY header' },
     ]);
   });
 });

@@ -70,7 +70,7 @@ it('TLS names the host of the URL, and checks the certificate against that host'
   for (const host of ['b.test', '127.0.0.2'])
     expect(await dial(host)).toBe(`the certificate of ${host}:443 does not match the host name`);
   expect(await dial('a.test', '')).toContain('was issued by an unknown certificate authority');
-  expect(await dial('a.test', join(folder, 'ca.key'))).toMatch(/^bridges.ca.file = .* is no certificate/);
+  expect(await dial('a.test', join(folder, 'ca.key'))).toMatch(/^bridges.ca.file = .* is not a PEM or DER certificate/);
   expect(await dial('a.test', join(folder, 'none'))).toMatch(/^bridges.ca.file = .* ENOENT/);
   const usual = getCACertificates();
   onTestFinished(() => setDefaultCACertificates(usual));

@@ -63,8 +63,8 @@ test('records that are on their way hold up no reader of their node, and publish
   expect(await readAll(1, stream)).toHaveLength(published);
   const events = cluster.node(2).logs.flatMap(({ event }) => (/disk/.test(event) ? [event] : []));
   expect(events).toEqual([
-    'disk is low for streams: their publishers wait',
-    'there is room for streams on the disk again',
+    'disk space is too low for streams; stream publishers are blocked',
+    'there is enough disk space for streams again',
   ]);
 });
 

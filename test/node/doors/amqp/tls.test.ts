@@ -298,8 +298,8 @@ describe('the settings', () => {
     for (const name of ['sec1.pem', 'key.der']) expect(given({ 'tls.key.file': path(name) })).toEqual(expected);
     const locked = { 'tls.key.file': path('locked.pem') };
     expect(given({ ...locked, 'tls.key.password': 'open sesame' })).toEqual(expected);
-    expect(given(locked)).toMatch(/^tls.key.file = .*has a passphrase: .*tls.key.password.file$/);
-    expect(given({ ...locked, 'tls.key.password': 'open' })).toMatch(/does not open with tls.key.password/);
+    expect(given(locked)).toMatch(/^tls.key.file = .*is protected by a passphrase: .*tls.key.password.file to a file that contains the passphrase$/);
+    expect(given({ ...locked, 'tls.key.password': 'open' })).toMatch(/cannot be decrypted with tls.key.password/);
     openssl(
       'pkcs12',
       '-export',
@@ -312,7 +312,7 @@ describe('the settings', () => {
       '-passout',
       'pass:x',
     );
-    expect(given({ 'tls.certificate.file': path('server.pfx') })).toMatch(/it is PKCS#12\. "openssl pkcs12 /);
+    expect(given({ 'tls.certificate.file': path('server.pfx') })).toMatch(/is in PKCS#12 format\. Convert it with "openssl pkcs12 /);
   });
 
   it('tell the problems of all files at once', () => {
@@ -330,14 +330,14 @@ describe('the settings', () => {
     [
       'no certificate',
       () => ({ 'tls.certificate.file': path('names') }),
-      /^tls\.certificate\.file = .*: is no certificate in PEM/,
+      /^tls\.certificate\.file = .*: is not a PEM or DER certificate/,
     ],
     [
       'another key',
       () => ({ 'tls.key.file': path('client.key') }),
-      /^tls\.key\.file = .*: is not the key of that certificate/,
+      /^tls\.key\.file = .*: does not match the certificate/,
     ],
-    ['no authority', () => ({ 'tls.ca.file': path('names') }), /^tls\.ca\.file = .*: is no certificate in PEM/],
+    ['no authority', () => ({ 'tls.ca.file': path('names') }), /^tls\.ca\.file = .*: is not a PEM or DER certificate/],
     [
       'a port and no file',
       () => ({ 'tls.key.file': '' }),

@@ -92,7 +92,7 @@ describe("the port for Kafka's clients", () => {
     const { doors, warnings } = await open(port);
     expect(doors.ports.map((one) => one.port)).toEqual([0, 0, 0]);
     expect(warnings).toEqual([
-      `port ${port} is taken, so this node has no port for Kafka clients: kafka.port names another one, or 0 for none`,
+      `port ${port} is in use, so this node has no listener for Kafka clients: set kafka.port to another port, or to 0 to disable the listener`,
     ]);
     await doors.close();
     close();
