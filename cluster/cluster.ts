@@ -268,7 +268,9 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
   const expectedByOtherCluster: TransportEvents['expectedByOtherCluster'] = ({ name }) => {
     // A cluster with other nodes was set up on purpose, so the caller is a leftover of an earlier one.
     if ([...host.metadata.members()].every((member) => nodeOfProcess(member.name) === options.nodeName))
-      events.fatal(new SecondClusterError(`node ${name} expects ${options.nodeName} to be a member of another cluster`));
+      events.fatal(
+        new SecondClusterError(`node ${name} expects ${options.nodeName} to be a member of another cluster`),
+      );
   };
   const host: Host = new Host({
     options,
@@ -616,7 +618,8 @@ class NodeCluster implements Cluster {
 
   async setReplication(replication: number, isForced: boolean): Promise<string | null | undefined> {
     const { metadata } = this.#host;
-    if (this.#options.isRescue === true) return 'replication cannot be changed while this node is in rescue mode (cluster.rescue)';
+    if (this.#options.isRescue === true)
+      return 'replication cannot be changed while this node is in rescue mode (cluster.rescue)';
     if (!isInForce('replication', metadata.machineVersion))
       return notYetInForce('replication', 'changing the replication factor', metadata);
     if (replication === 1 && metadata.replication > 1 && !isForced) return oneReplica;

@@ -30,7 +30,9 @@ export function defineCall<Request, Value>(
   return async (node, request, milliseconds) => {
     const { answers, missing } = await questions.ask(name, request, { nodes: [node], milliseconds });
     const message =
-      missing[0]?.reason === 'older' ? 'the node runs an older release: upgrade all nodes first' : 'the node is not responding';
+      missing[0]?.reason === 'older'
+        ? 'the node runs an older release: upgrade all nodes first'
+        : 'the node is not responding';
     const outcome = (answers[0]?.value as Outcome<Value> | undefined) ?? { code: 'unavailable', message };
     if ('value' in outcome) return outcome.value;
     throw new BackupError(outcome.code, `node ${metadata.member(node)?.name ?? node}: ${outcome.message}`);

@@ -84,7 +84,10 @@ export class Copies {
     const { clock, limits, written } = this.#context;
     const count = [...this.#kept.values()].reduce((sum, { copies }) => sum + copies.size, groups.length);
     if (count > limits.backup.cutsMax)
-      throw new BackupError('unavailable', `backups would need ${count} copies of Raft groups on this node, which exceeds backup.cuts.max`);
+      throw new BackupError(
+        'unavailable',
+        `backups would need ${count} copies of Raft groups on this node, which exceeds backup.cuts.max`,
+      );
     const kept: Kept = {
       backup,
       coordinator,
@@ -190,7 +193,8 @@ export class Copies {
 
 export async function takenOf({ taken, replica }: Copy): Promise<NonNullable<Awaited<Copy['taken']>>> {
   const result = await taken;
-  if (result === null) throw new BackupError('unavailable', `the replica of Raft group ${replica.id} is being replaced`);
+  if (result === null)
+    throw new BackupError('unavailable', `the replica of Raft group ${replica.id} is being replaced`);
   return result;
 }
 

@@ -26,7 +26,8 @@ export class Pages {
   read(number: number): Promise<Buffer> {
     const last = this.#last;
     if (last?.number === number) return last.bytes;
-    if (number !== (last?.number ?? -1) + 1) throw new BackupError('invalid', `page ${number} was requested out of order`);
+    if (number !== (last?.number ?? -1) + 1)
+      throw new BackupError('invalid', `page ${number} was requested out of order`);
     const bytes = (last?.bytes ?? Promise.resolve()).then(() => this.#fill());
     this.#last = { number, bytes };
     return bytes;

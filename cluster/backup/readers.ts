@@ -117,7 +117,8 @@ export class Readers {
     const { copies, background } = this.#context;
     const surroundings = await this.#surroundingsOf(cut);
     const copy = copies.use(cut).copies.get(group);
-    if (copy === undefined || group === 0) throw new BackupError('invalid', `the node has no messages of Raft group ${group} for this backup`);
+    if (copy === undefined || group === 0)
+      throw new BackupError('invalid', `the node has no messages of Raft group ${group} for this backup`);
     const reading = this.#readings.getOrInsertComputed(copy, () => {
       const machine = takenOf(copy).then(({ pieces }) => copies.spareOf(group, pieces));
       // The next request reports a failure.

@@ -76,7 +76,10 @@ export class RestoreService implements Restores {
     const source = {};
     const begun = await this.#position(source, target);
     if (begun < after)
-      throw new BackupError('invalid', 'previously restored messages are missing: the queue or stream may have been deleted during the restore');
+      throw new BackupError(
+        'invalid',
+        'previously restored messages are missing: the queue or stream may have been deleted during the restore',
+      );
     let [position, count] = [after, 0];
     const isOfStream = isStream(metadata, group);
     for (const item of isOfStream ? recordsIn(bytes) : messagesIn(bytes, target, after)) {
@@ -108,7 +111,10 @@ export class RestoreService implements Restores {
     if (isStream(this.#context.metadata, group)) {
       const { state, position } = await this.#step(source, group, uid, { kind: 'look', series });
       if (state === 'restoring' || state === 'open') return position;
-      throw new BackupError('invalid', 'the queue or stream is not reserved for this restore: it may have been deleted during the restore');
+      throw new BackupError(
+        'invalid',
+        'the queue or stream is not reserved for this restore: it may have been deleted during the restore',
+      );
     }
     // A forward without messages changes nothing, and its refusal tells the cursor.
     const look = { cursor: restoreCursor(series, uid), from: 0, to: 0, consumer: 0, leases: [], runs: [], ticket: 0 };
@@ -120,7 +126,8 @@ export class RestoreService implements Restores {
   }
 
   async #send(source: object, group: number, uid: number, step: RestoreStep) {
-    if (parseRestoreStep(JSON.stringify(step)) === null) throw new BackupError('invalid', 'the restore step is malformed');
+    if (parseRestoreStep(JSON.stringify(step)) === null)
+      throw new BackupError('invalid', 'the restore step is malformed');
     return this.#ask(group, (pipe, reply) => pipe.restoreStep(source, uid, step, reply));
   }
 
@@ -133,7 +140,8 @@ export class RestoreService implements Restores {
       if (!isInForce('restores', metadata.machineVersion))
         return reject(new BackupError('invalid', notYetInForce('restores', 'a restore', metadata)));
       send(pipe(group), (result) => {
-        if (result?.code === ResultCode.noQueue) reject(new BackupError('invalid', 'the queue or stream was deleted during the restore'));
+        if (result?.code === ResultCode.noQueue)
+          reject(new BackupError('invalid', 'the queue or stream was deleted during the restore'));
         // A new leader may not know yet which machine version is in force.
         else if (result === null || result.code === ResultCode.refused)
           reject(new BackupError('unavailable', `Raft group ${group} currently has no quorum`));
@@ -143,7 +151,8 @@ export class RestoreService implements Restores {
   }
 }
 
-const malformed = () => new BackupError('invalid', 'the request body is not valid backup data for this queue or stream');
+const malformed = () =>
+  new BackupError('invalid', 'the request body is not valid backup data for this queue or stream');
 
 function* messagesIn(bytes: Buffer, { uid, vhost }: RestoreTarget, after: number): Generator<Item> {
   let [next, read] = [after, 0];

@@ -155,7 +155,8 @@ class EncryptedFile implements DiskFile {
   }
 
   async #append(buffers: readonly Uint8Array[], offset: number): Promise<void> {
-    if (offset !== this.#size) throw new Error(`an encrypted file is append-only: expected offset ${this.#size}, got ${offset}`);
+    if (offset !== this.#size)
+      throw new Error(`an encrypted file is append-only: expected offset ${this.#size}, got ${offset}`);
     const place = placeOf(Math.floor(offset / frameBytes));
     const frames: Buffer[] = [];
     for (const bytes of buffers) this.#take(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), frames);

@@ -128,7 +128,10 @@ function parse(copy: Buffer | null): Sealed | null {
     return null;
   }
   if (typeof found.format === 'number' && found.format !== format)
-    throw new EncryptionError('locked', 'the stored messages were encrypted by a newer version of Warren: use that version');
+    throw new EncryptionError(
+      'locked',
+      'the stored messages were encrypted by a newer version of Warren: use that version',
+    );
   const { sealedBy, key } = found;
   if (typeof sealedBy !== 'string' || typeof key !== 'string') return null;
   const bytes = Buffer.from(key, 'base64');

@@ -153,7 +153,11 @@ export class Host {
     // What a rescued node decides alone must reach no other node.
     if (!on && this.#options.isRescue === true) return;
     this.#parts.mail.isolate(on);
-    this.#events.log('warn', on ? 'isolated from all other nodes on request' : 'no longer isolated from the other nodes', {});
+    this.#events.log(
+      'warn',
+      on ? 'isolated from all other nodes on request' : 'no longer isolated from the other nodes',
+      {},
+    );
   }
   /** The address (host:port) at which this node calls the other one; '' if unknown. */
   addressOf(node: number): string {
@@ -433,7 +437,8 @@ export class Host {
     if (oldest === undefined) return this.origin.diskAnswers();
     const { diskStallMilliseconds, nodeDeadMilliseconds } = this.#options.limits;
     const stalled = this.#ports.clock.now() - oldest.since;
-    if (stalled >= diskStallMilliseconds) this.#parts.leadership.resign('the disk is not responding; giving up leadership');
+    if (stalled >= diskStallMilliseconds)
+      this.#parts.leadership.resign('the disk is not responding; giving up leadership');
     if (stalled >= nodeDeadMilliseconds) this.origin.diskHangs();
   }
 
@@ -449,7 +454,8 @@ export class Host {
         this.#collecting = false;
         // If the disk has no room for the rewritten files, compaction is retried later: nothing depends on it.
         this.#log.compact(live).catch((error: NodeJS.ErrnoException) => {
-          if (isWithoutRoom(error)) this.#events.log('warn', 'not enough disk space to compact log files', { error: error.message });
+          if (isWithoutRoom(error))
+            this.#events.log('warn', 'not enough disk space to compact log files', { error: error.message });
           else this.#log.onFatal(error);
         });
       },

@@ -263,7 +263,9 @@ export class Duties {
       // The processes of a node fall silent together, but the last frame of each came at another time. One entry fences them all.
       if (!hasDied && !(silentNodes.has(nodes.of(node)) && isSilent(node, nodeDeadMilliseconds / 2))) continue;
       this.#fencing.add(node);
-      const event = hasDied ? 'a node process has died; closing its sessions' : 'a node is unreachable; closing its sessions';
+      const event = hasDied
+        ? 'a node process has died; closing its sessions'
+        : 'a node is unreachable; closing its sessions';
       report('warn', event, { peer: node, incarnation });
       this.#ask({ kind: 'fenceNode', node, incarnation }, () => this.#fencing.delete(node));
     }

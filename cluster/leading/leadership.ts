@@ -112,7 +112,8 @@ export class Leadership {
   /** Hands one group at a time to the node that should lead it, once that node has caught up and served for a while. */
   balance(): void {
     if (this.#leaving) return;
-    if (this.#isMetadataHalted) return this.#leaveToOthers('the metadata replica on this node has halted; giving up leadership');
+    if (this.#isMetadataHalted)
+      return this.#leaveToOthers('the metadata replica on this node has halted; giving up leadership');
     if (!this.#context.stays(this.#context.node)) return this.#leaveToOthers(null);
     if (this.isDrained) return this.#drain();
     // The first request for votes is lost on nodes that have no replica of a new group yet. Another winner would have to hand it over soon.

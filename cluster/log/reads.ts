@@ -87,7 +87,10 @@ export class Reads {
     this.readAll(id, locations, take, (error) => {
       if (error !== null) return done(errorFor(group, error), []);
       if (entries.some((entry) => entry.kind === 'data' && entry.data.remains === true))
-        return done(new LogError('missing', `entries of group ${id} were compacted, and only their live messages remain`), []);
+        return done(
+          new LogError('missing', `entries of group ${id} were compacted, and only their live messages remain`),
+          [],
+        );
       if (group.epoch !== epoch && !isCurrent(group, entries))
         return done(new LogError('missing', `entries of group ${id} were truncated while they were read`), []);
       done(null, entries);
@@ -159,7 +162,9 @@ export class Reads {
 
 /** Damage in a log that has ended meanwhile says nothing about the replica that has taken its place. */
 const errorFor = ({ group, hasEnded }: GroupLog, error: Error): Error =>
-  hasEnded && isDamage(error) ? new LogError('missing', `the log of group ${group} was dropped while it was being read`) : error;
+  hasEnded && isDamage(error)
+    ? new LogError('missing', `the log of group ${group} was dropped while it was being read`)
+    : error;
 
 /** True if none of these entries was replaced by a truncation. */
 function isCurrent(group: GroupLog, entries: readonly LogEntry[]): boolean {

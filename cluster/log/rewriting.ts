@@ -65,4 +65,8 @@ async function makeDurable(disk: Disk, { path, bytes }: LogFile, from: number): 
 }
 
 const changed = ({ path }: LogFile) =>
-  new LogError('failed', 'log file changed while it was being read: the disk lost part of the file. Restart the node', path);
+  new LogError(
+    'failed',
+    'log file changed while it was being read: the disk lost part of the file. Restart the node',
+    path,
+  );

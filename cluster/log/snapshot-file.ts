@@ -107,7 +107,8 @@ export async function readSnapshotInfo(
     throw damaged('file is truncated, or its trailer is damaged');
   const stateBytes = readU64(viewOf(trailer), 4);
   const chunks = Math.ceil(stateBytes / chunkBytes);
-  if (stateOffset + stateBytes + 4 * chunks + trailerBytes !== bytes) throw damaged('file is truncated, or its trailer is damaged');
+  if (stateOffset + stateBytes + 4 * chunks + trailerBytes !== bytes)
+    throw damaged('file is truncated, or its trailer is damaged');
   const meta = {
     index: readU64(view, 16),
     term: readU64(view, 24),

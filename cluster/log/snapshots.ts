@@ -259,7 +259,8 @@ export class Snapshots {
       }
       if (index <= liveAbove || index > last) continue;
       const run = group.find(index);
-      if (run === null) throw new LogError('missing', `live entry ${index} of group ${group.group} is not on this node`);
+      if (run === null)
+        throw new LogError('missing', `live entry ${index} of group ${group.group} is not on this node`);
       entries.add(run, run.slot(index));
     }
   }

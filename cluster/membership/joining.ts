@@ -300,7 +300,10 @@ export class Door {
     const { address, firstProcess } = request;
     // The process waits: the last node of a rolling upgrade may still run the earlier release.
     if (firstProcess !== null && !isInForce('processes', metadata.machineVersion))
-      return refuse(notYetInForce('processes', 'running more than one process per node (node.processes)', metadata), false);
+      return refuse(
+        notYetInForce('processes', 'running more than one process per node (node.processes)', metadata),
+        false,
+      );
     const processOf = firstProcess === null ? null : memberNamed(metadata, firstProcess);
     if (processOf === undefined) return refuse(refusalText(MemberRefusal.noFirstProcess), true);
     const former = processOf === null ? undefined : formerProcess(metadata, name, uuid);

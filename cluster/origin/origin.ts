@@ -197,7 +197,8 @@ export class LocalOrigin {
     // The lease ends even while this incarnation is ending: no session may route by metadata that is about to be emptied.
     if (group === metadataGroup) this.#context.lease.ended();
     if (group === metadataGroup) this.#end('the metadata replica on this node has halted; closing its sessions');
-    if (group === volatileGroupOf(this.#id())) this.#end('the in-memory group of this node has halted; closing its sessions');
+    if (group === volatileGroupOf(this.#id()))
+      this.#end('the in-memory group of this node has halted; closing its sessions');
   }
 
   /**

@@ -35,7 +35,9 @@ export interface PeerNet extends Net {
 /** The first byte of a client that begins with TLS. Nodes without it begin with a letter. */
 const handshakeByte = 0x16;
 const silentMax = 256;
-const plainRefused: PeerProof = { problem: 'the peer connected without TLS, but peer.tls.mode is "required" on this node' };
+const plainRefused: PeerProof = {
+  problem: 'the peer connected without TLS, but peer.tls.mode is "required" on this node',
+};
 
 export function createPeerNet(identity: PeerTls, options: Partial<NetOptions> = {}): PeerNet {
   let tls = identity;

@@ -119,7 +119,8 @@ export class Compactor {
   #failed({ replica, uid }: Pass, error: Error): void {
     if (this.#isStopped || error instanceof Interrupted) return;
     const { report, failed, fatal } = this.#context;
-    if (isWithoutRoom(error)) return report('warn', 'not enough disk space to compact streams', { error: error.message });
+    if (isWithoutRoom(error))
+      return report('warn', 'not enough disk space to compact streams', { error: error.message });
     if (isDiskFailure(error)) return fatal(error);
     this.#setbacks.failed(`${uid}`);
     failed('compaction', error, { group: replica.group.id, stream: uid });

@@ -169,7 +169,8 @@ export function decodeTrailer(
   if (!isWhole) throw new SegmentError('the segment trailer is damaged');
   const [place, rows] = [readU64(view, 0), view.getUint32(8, true)];
   const piecesBytes = size - trailerBytes - rows * rowBytes[format] - place;
-  if (format === 1 ? piecesBytes !== 0 : piecesBytes < 0) throw new SegmentError('the segment file has the wrong length');
+  if (format === 1 ? piecesBytes !== 0 : piecesBytes < 0)
+    throw new SegmentError('the segment file has the wrong length');
   return { place, rows, sum: view.getUint32(12, true) };
 }
 

@@ -44,7 +44,8 @@ export class OutgoingLane {
     this.#bytesMax = Math.max(2 * frameBytesMax, laneBytesMin);
     connection.onData = (chunk) => {
       this.#silentTicks = 0;
-      if (chunk.some((byte) => byte !== aliveByte)) this.#break('the peer sent frames on a connection that it did not open');
+      if (chunk.some((byte) => byte !== aliveByte))
+        this.#break('the peer sent frames on a connection that it did not open');
     };
     connection.onDrain = () => this.#tellDrained();
     connection.onClose = () => this.#break(null);

@@ -86,9 +86,13 @@ export class FrameReader {
 
   #sizeAt(bytes: Buffer, at: number): number {
     const [size, offset, max] = [readU32(bytes, at), 4 * bytes[at + 4]!, this.#sink.readBytesMax];
-    if (size > max) throw new BrokerError('frame-error', `the frame size of ${size} bytes exceeds the max-frame-size of ${max}`);
+    if (size > max)
+      throw new BrokerError('frame-error', `the frame size of ${size} bytes exceeds the max-frame-size of ${max}`);
     if (offset < headBytes || offset > size)
-      throw new BrokerError('frame-error', `the data offset (doff) points to byte ${offset}, which is invalid for a frame of ${size} bytes`);
+      throw new BrokerError(
+        'frame-error',
+        `the data offset (doff) points to byte ${offset}, which is invalid for a frame of ${size} bytes`,
+      );
     return size;
   }
 }

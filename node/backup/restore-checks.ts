@@ -86,7 +86,9 @@ export async function checkTargets(
 ): Promise<boolean> {
   const [{ target, id }, { streams, queues, delayed, early }] = [job, choice];
   const kind = wish.topic === undefined ? 'queue' : 'topic';
-  const way = isVhost(wish) ? 'delete it first' : `restore under a different name with --as, or delete the ${kind} first`;
+  const way = isVhost(wish)
+    ? 'delete it first'
+    : `restore under a different name with --as, or delete the ${kind} first`;
   if (!isVhost(wish) && rowsOf(here, 'vhost').length === 0)
     throw new BackupProblem(
       `this cluster has no vhost '${wish.vhost}': create the vhost first, or restore the entire vhost by using only --vhost`,
@@ -100,7 +102,9 @@ export async function checkTargets(
     if (rival !== null) throw rivalRestore(saved, rival);
     const what = describe(stream ? 'stream' : 'queue', saved);
     if (state !== 'absent' && stream !== (saved.topic !== undefined))
-      throw new BackupProblem(`${what} already exists, but the backup contains a ${stream ? 'queue' : 'stream'} with that name: ${way}`);
+      throw new BackupProblem(
+        `${what} already exists, but the backup contains a ${stream ? 'queue' : 'stream'} with that name: ${way}`,
+      );
     if (state === 'taken')
       throw new BackupProblem(
         `${what} ${stream ? 'has already been written to' : 'has messages'}, and a restore requires an empty ${stream ? 'stream' : 'queue'}: ${way}`,

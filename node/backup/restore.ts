@@ -107,7 +107,8 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   const filled = new Set(choice.queues.map(({ uid }) => uid));
   const expires = (row: QueueRow) => filled.has(row.uid) && 'x-expires' in (row.configured ?? row.arguments);
   const expiring = rowsOf(choice.early, 'queue').filter(expires).length;
-  if (expiring > 0) job.reporter.note(`restored queues that will expire with their messages unless clients use them soon: ${expiring}`);
+  if (expiring > 0)
+    job.reporter.note(`restored queues that will expire with their messages unless clients use them soon: ${expiring}`);
   return false;
 }
 
@@ -171,7 +172,10 @@ async function withoutOwnUser({ target, reporter }: RestoreJob, rows: readonly M
   const user = await target.user();
   if (rowsOf(rows, 'user').some(({ name }) => name === user))
     reporter.note(`user '${user}' keeps its current password and tags in this cluster`);
-  else reporter.note(`user '${user}' is not in the backup and is kept: delete the user if it had been deleted from the old cluster`);
+  else
+    reporter.note(
+      `user '${user}' is not in the backup and is kept: delete the user if it had been deleted from the old cluster`,
+    );
   return rows.map((row) =>
     row.kind === 'user' && row.name === user ? { kind: 'user', name: user, accessKeys: row.accessKeys } : row,
   );

@@ -33,9 +33,13 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   const [first] = all as [Survivor];
   for (const { name, cluster } of all) {
     if (cluster.rescued_logs === null)
-      throw new BackupProblem(`${name} is not running with cluster.rescue: to back up a working cluster, specify only one address`);
+      throw new BackupProblem(
+        `${name} is not running with cluster.rescue: to back up a working cluster, specify only one address`,
+      );
     if (cluster.cluster_id !== first.cluster.cluster_id)
-      throw new BackupProblem(`${name} and ${first.name} belong to different clusters: back up each cluster separately`);
+      throw new BackupProblem(
+        `${name} and ${first.name} belong to different clusters: back up each cluster separately`,
+      );
   }
   const newest = holdersOf(all, metadataGroup)[0] ?? first;
   const cluster = { ...newest.cluster, encrypted: all.some((one) => one.cluster.encrypted) };
@@ -150,13 +154,16 @@ class JoinedSource implements Source {
 
   async doubts(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]> {
     const ofMetadata = this.#doubtful.get(metadataGroup);
-    const doubts = ofMetadata === undefined ? [] : [`the metadata may be missing its latest changes, because ${ofMetadata}`];
+    const doubts =
+      ofMetadata === undefined ? [] : [`the metadata may be missing its latest changes, because ${ofMetadata}`];
     const queuesIn = Map.groupBy(rowsOf(rows, 'queue'), ({ group }) => group);
     for (const group of this.#newest.cluster.groups) {
       const [chosen, why, queues = []] = [this.#chosen.get(group), this.#doubtful.get(group), queuesIn.get(group)];
       if (chosen === undefined) {
         doubts.push(...queues.map((row) => `no node has a replica of ${describeQueue(row)}`));
-        doubts.push(`no node has Raft group ${group}, so any offsets, delayed messages and dead letters that it stored are missing`);
+        doubts.push(
+          `no node has Raft group ${group}, so any offsets, delayed messages and dead letters that it stored are missing`,
+        );
         continue;
       }
       for (const what of why === undefined ? [] : [`Raft group ${group}`, ...queues.map(describeQueue)])
@@ -164,7 +171,9 @@ class JoinedSource implements Source {
       const known = new Set(rowsOf(await this.#rowsOf(chosen), 'queue').map(({ uid }) => uid));
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
-          doubts.push(`${describeQueue(row)} is newer than the latest replica of its shard, so its messages may be missing`);
+          doubts.push(
+            `${describeQueue(row)} is newer than the latest replica of its shard, so its messages may be missing`,
+          );
     }
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))

@@ -137,7 +137,9 @@ export class Runner {
     const { metadata } = this.#node.cluster;
     const user = metadata.access.user(plan.user);
     if (user?.uid !== plan.userUid)
-      return this.#report(blocked(`user '${plan.user}' was deleted`, 'submit the definition again with an existing user'));
+      return this.#report(
+        blocked(`user '${plan.user}' was deleted`, 'submit the definition again with an existing user'),
+      );
     const principal = { user: user.name, uid: user.uid, tags: user.tags, ownQueue: plan.ownQueue };
     const lack = plan.lack(metadata, principal);
     if (lack !== null) return this.#report(blocked(lack.reason, lack.hint));
@@ -169,7 +171,8 @@ export class Runner {
       this.#stop(running);
     };
     const report = (obstacle: Obstacle | null) => running.isStopping || this.#report(obstacle);
-    const held = (alarm: string) => report(blocked(`publishing is blocked: ${alarm}`, 'check the findings for disk problems'));
+    const held = (alarm: string) =>
+      report(blocked(`publishing is blocked: ${alarm}`, 'check the findings for disk problems'));
     const broker = new GuardedBroker(node.broker, compartment);
     const info = { principal, protocol: component, remoteAddress: `${component} ${name}`, clientProperties: {} };
     const events = { pause: nothing, resume: nothing, blocked: held, unblocked: nothing, shutdown: fail };
@@ -259,7 +262,8 @@ export class Runner {
 }
 
 function hintOf(error: BrokerError): string {
-  if (error instanceof ConnectionLimitError) return 'pushes, shovels and federation links count as connections: raise the connection limit';
+  if (error instanceof ConnectionLimitError)
+    return 'pushes, shovels and federation links count as connections: raise the connection limit';
   if (error.code === 'records-lost') return 'move the stream reader past the lost records';
   return 'delivery resumes automatically once the cause is resolved';
 }

@@ -91,9 +91,13 @@ function parseNodes(settings: Settings): ClusterNode[] | ConfigProblem {
       match?.[3] ?? match?.[4] ?? '',
       Number(match?.[5]),
     ];
-    if (port < 1 || port > 65535) return { key: 'cluster.nodes', allowed: `a list with ports from 1 to 65535 (found ${port})` };
+    if (port < 1 || port > 65535)
+      return { key: 'cluster.nodes', allowed: `a list with ports from 1 to 65535 (found ${port})` };
     if (nodes.some((other) => other.node === node || other.name === name)) {
-      return { key: 'cluster.nodes', allowed: `a list of unique node numbers and names ("${item}" reuses a number or name)` };
+      return {
+        key: 'cluster.nodes',
+        allowed: `a list of unique node numbers and names ("${item}" reuses a number or name)`,
+      };
     }
     if (nodes.some((other) => other.address.host === host && other.address.port === port)) {
       return { key: 'cluster.nodes', allowed: `a list of unique addresses (${host}:${port} appears more than once)` };
@@ -125,7 +129,8 @@ function parseJoin(settings: Settings): JoinConfig | ConfigProblem | null {
       key: 'cluster.join',
       allowed: 'omitted when cluster.nodes is set, because a node either forms a new cluster or joins an existing one',
     };
-  if (settings['node.name'] === '') return { key: 'node.name', allowed: 'set to a name that has never been used in the cluster that this node joins' };
+  if (settings['node.name'] === '')
+    return { key: 'node.name', allowed: 'set to a name that has never been used in the cluster that this node joins' };
   if (settings['node.number'] !== 0)
     return { key: 'node.number', allowed: 'omitted when cluster.join is set, because the cluster assigns the number' };
   return { contacts, replaces: replaces === '' ? null : replaces };
@@ -209,15 +214,27 @@ function checkTogether(settings: Settings, nodesCount: number, ports: readonly L
   if (settings['auth.backends'].includes('oauth2')) {
     const { 'oauth.issuer': issuer, 'oauth.jwks.uri': keys, 'oauth.signing.keys': files } = settings;
     const isNamed = settings['oauth.resource.server.id'] !== '';
-    must(isNamed, 'oauth.resource.server.id', "set to the audience (aud) of this cluster's tokens, because auth.backends includes oauth2");
+    must(
+      isNamed,
+      'oauth.resource.server.id',
+      "set to the audience (aud) of this cluster's tokens, because auth.backends includes oauth2",
+    );
     const hasKeys = issuer !== '' || keys !== '' || files.length > 0;
-    must(hasKeys, 'oauth.issuer', "set to the provider's URL, because auth.backends includes oauth2 (or set oauth.jwks.uri)");
+    must(
+      hasKeys,
+      'oauth.issuer',
+      "set to the provider's URL, because auth.backends includes oauth2 (or set oauth.jwks.uri)",
+    );
   }
   for (const key of ['proxies.tcp', 'proxies.http'] as const) must(settings[key].every(isNetwork), key, networkAllowed);
   const pattern = createPattern(settings['password.pattern']);
   must(typeof pattern !== 'string', 'password.pattern', 'a regular expression in RE2 syntax');
   const hasHttp = settings['http.port'] !== 0 || settings['http.tls.port'] !== 0;
-  must(hasHttp, 'http.tls.port', 'set when http.port is 0, because warren commands and health checks need an HTTP or HTTPS port');
+  must(
+    hasHttp,
+    'http.tls.port',
+    'set when http.port is 0, because warren commands and health checks need an HTTP or HTTPS port',
+  );
   must(settings['auth.backends'].length > 0, 'auth.backends', 'internal, oauth2 or both');
   for (const [low, factor, high] of ratios)
     must(
@@ -281,7 +298,10 @@ export function resolveConfig(
   const address = settings['peer.address'] === '' ? self.address : parseAddress(settings['peer.address']);
   if (address === null) problems.push({ key: 'peer.address', allowed: 'HOST:PORT with a port from 1 to 65535' });
   else if (join !== null && isWildcardHost(address.host))
-    problems.push({ key: 'peer.address', allowed: `set to HOST:PORT, because other nodes cannot connect to ${address.host}` });
+    problems.push({
+      key: 'peer.address',
+      allowed: `set to HOST:PORT, because other nodes cannot connect to ${address.host}`,
+    });
   if (problems.length > 0 || address === null) return problems;
   return {
     settings,

@@ -17,7 +17,8 @@ export function readLines(content: string): Lines {
   if (/^(\s|%.*)*\[/.test(content))
     return {
       ok: false,
-      error: "uses the Erlang format of RabbitMQ's advanced.config, which is not supported. Use key = value lines, as in rabbitmq.conf",
+      error:
+        "uses the Erlang format of RabbitMQ's advanced.config, which is not supported. Use key = value lines, as in rabbitmq.conf",
     };
   const lines = content.split(/\r\n|\r|\n/);
   return { ok: true, value: lines.flatMap((line, at) => readLine(line.trim(), at + 1) ?? []) };

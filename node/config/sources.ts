@@ -75,7 +75,8 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   for (const [key, { value, source }] of given) {
     const parsed = parseValue(key, value);
     // Node.js replaces invalid UTF-8 in flags and variables by this character, which would change a password.
-    if (value.includes('\ufffd')) reader.problems.push(`${key} (${source}): contains a character that is not valid UTF-8`);
+    if (value.includes('\ufffd'))
+      reader.problems.push(`${key} (${source}): contains a character that is not valid UTF-8`);
     else if (parsed.ok) settings[key] = parsed.value;
     else reader.problems.push(`${key} = ${shown(key, value)} (${source}): must be ${parsed.allowed}`);
   }
@@ -255,7 +256,8 @@ class Reader {
     if (key !== null) this.#give(values, key, text, source, line.number);
     else if (isRabbitKey(name) && !(isOfKafka && isKafkaKey(name)))
       entries.push({ key: name, text, line: line.number });
-    else if (variable) this.problems.push(`${name} (${source}): is an environment variable name. In a config file, use ${variable}`);
+    else if (variable)
+      this.problems.push(`${name} (${source}): is an environment variable name. In a config file, use ${variable}`);
     else this.problems.push(unknownKey(name, source));
   }
 
@@ -281,7 +283,10 @@ class Reader {
       }
     }
     if (unused.length > 0)
-      this.notes.push({ text: `${path} contains RabbitMQ settings that have no effect in Warren`, details: { keys: unused } });
+      this.notes.push({
+        text: `${path} contains RabbitMQ settings that have no effect in Warren`,
+        details: { keys: unused },
+      });
   }
 
   /** `line`: of the config file; 0: from elsewhere. */
@@ -293,7 +298,9 @@ class Reader {
     }
     const { value, surprise } = readWritten(key, text, line > 0);
     if (key === 'default.password' && isTemplate(value)) {
-      this.problems.push(`${key} (${source}): the value is an unexpanded variable reference. Set it to the actual password`);
+      this.problems.push(
+        `${key} (${source}): the value is an unexpanded variable reference. Set it to the actual password`,
+      );
       return;
     }
     if (surprise !== null) this.notes.push({ text: `${key} (${source}): ${surprise}`, details: {} });
@@ -359,7 +366,8 @@ function inFormerFolder(config: NodeConfig, given: Values, notes: readonly Note[
   const former = resolve(written, config.name);
   if ((written === value && inHome(value) === value) || existsSync(config.dataFolder) || !existsSync(former))
     return { config, notes };
-  const text = 'the name of the data directory includes a literal quote, comment, newline or ~ from data.folder. Stop the node and rename the directory';
+  const text =
+    'the name of the data directory includes a literal quote, comment, newline or ~ from data.folder. Stop the node and rename the directory';
   return {
     config: { ...config, dataFolder: former },
     notes: [...notes, { text, details: { folder: former, to: config.dataFolder } }],

@@ -37,7 +37,10 @@ function readSecret(key: Key, whole: string, isLine: boolean, hadLineEnd: boolea
       : { value: whole, surprise: 'the quotes are treated as part of the secret' };
   if (/\s#|^#\s/.test(whole))
     return parseValue(key, whole).ok
-      ? { value: whole, surprise: 'the # and the text after it are treated as part of the secret. Put comments on a separate line' }
+      ? {
+          value: whole,
+          surprise: 'the # and the text after it are treated as part of the secret. Put comments on a separate line',
+        }
       : { value: withoutComment(whole), surprise: null };
   return { value: whole, surprise: hadLineEnd ? 'the trailing newline was removed from the secret' : null };
 }

@@ -30,9 +30,18 @@ export const RestoreRun = v.object({
     v.nullable(
       v.object({
         backup: text,
-        began: about(integer, 'The start time. It distinguishes this restore from other restores of the same backup, each of which adds the messages again.'),
-        isAlone: about(flag, 'True if this restore found the cluster empty. It may have changed the cluster since then.'),
-        queuesDone: about(v.optional(integer), 'The number of queues whose messages are fully restored. These queues are not checked again.'),
+        began: about(
+          integer,
+          'The start time. It distinguishes this restore from other restores of the same backup, each of which adds the messages again.',
+        ),
+        isAlone: about(
+          flag,
+          'True if this restore found the cluster empty. It may have changed the cluster since then.',
+        ),
+        queuesDone: about(
+          v.optional(integer),
+          'The number of queues whose messages are fully restored. These queues are not checked again.',
+        ),
       }),
     ),
     'The full restore that is in progress, or null.',
@@ -48,7 +57,10 @@ export const RestoreSite = v.object({
   cluster_id: text,
   restored: about(v.nullable(text), 'The backup used by the most recently finished full restore, or null.'),
   consumed: about(v.nullable(text), 'A queue that has a consumer, or null if there is none.'),
-  occupied: about(v.nullable(text), 'A queue or stream that contains messages, or null if the cluster has no messages.'),
+  occupied: about(
+    v.nullable(text),
+    'A queue or stream that contains messages, or null if the cluster has no messages.',
+  ),
 });
 export type RestoreSite = Shape<typeof RestoreSite>;
 
@@ -57,11 +69,17 @@ export const RestoreState = v.object({
     v.picklist(['absent', 'free', 'taken', 'restoring', 'open']),
     "The restore state. `taken` means that the queue or stream contains other messages. `open` means that the stream's restore has finished.",
   ),
-  position: about(integer, 'For a queue, the number of messages from this series that it has accepted. For a stream, the next offset.'),
+  position: about(
+    integer,
+    'For a queue, the number of messages from this series that it has accepted. For a stream, the next offset.',
+  ),
   held: about(integer, 'The number of messages currently in the queue.'),
   stream: flag,
   run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
-  rival: about(v.nullable(text), 'If another restore of this queue or stream is unfinished, the backup that it uses. Otherwise null.'),
+  rival: about(
+    v.nullable(text),
+    'If another restore of this queue or stream is unfinished, the backup that it uses. Otherwise null.',
+  ),
   has_readers: about(flag, 'True if a stream in the state `free` has readers other than Kafka or Redis clients.'),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });

@@ -54,8 +54,14 @@ export const Consumer = v.object({
   ...optional({
     messages_unacknowledged: integer,
     ack_rate: about(number, 'Acknowledgements per second.'),
-    next_offset: about(v.nullable(integer), 'For a stream consumer, the offset before which all records are acknowledged.'),
-    selector: about(text, "The consumer's JMS selector, truncated to 255 bytes. The consumer receives only messages that match it."),
+    next_offset: about(
+      v.nullable(integer),
+      'For a stream consumer, the offset before which all records are acknowledged.',
+    ),
+    selector: about(
+      text,
+      "The consumer's JMS selector, truncated to 255 bytes. The consumer receives only messages that match it.",
+    ),
   }),
 });
 export type Consumer = Shape<typeof Consumer>;

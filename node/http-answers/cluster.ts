@@ -38,9 +38,17 @@ export const ClusterNode = v.object({
   cluster_links: v.array(v.object({ peer_addr: text })),
   listeners: v.array(Listener),
   ...optional({
-    processes: about(v.array(v.object(ofProcess)), "The node's processes. Present only if the node runs more than one."),
+    processes: about(
+      v.array(v.object(ofProcess)),
+      "The node's processes. Present only if the node runs more than one.",
+    ),
     // A node that does not answer has none of these.
-    ...{ version: text, uptime: about(integer, "The node's uptime, in milliseconds."), processors: integer, run_queue: integer },
+    ...{
+      version: text,
+      uptime: about(integer, "The node's uptime, in milliseconds."),
+      processors: integer,
+      run_queue: integer,
+    },
     ...{ mem_used: integer, mem_limit: integer, mem_alarm: flag },
     ...{ fd_used: integer, fd_total: integer, proc_used: integer, proc_total: integer },
     ...{ sockets_used: integer, sockets_total: integer },
@@ -127,9 +135,15 @@ export type Upgrade = Shape<typeof Upgrade>;
 
 export const Replication = v.object({
   replication: about(integer, 'The current replication factor.'),
-  replicas: about(integer, 'The number of replicas per shard. It is lower than `replication` if the cluster has too few nodes.'),
+  replicas: about(
+    integer,
+    'The number of replicas per shard. It is lower than `replication` if the cluster has too few nodes.',
+  ),
   shards: about(integer, 'The number of shards, for both queues and streams.'),
-  pending: about(integer, 'The number of shards that are still adding or removing replicas. 0 means that the change is complete.'),
+  pending: about(
+    integer,
+    'The number of shards that are still adding or removing replicas. 0 means that the change is complete.',
+  ),
 });
 export type Replication = Shape<typeof Replication>;
 
@@ -149,7 +163,10 @@ export const ClusterView = about(
       alarm: about(v.nullable(text), 'The reason why publishers are blocked, or null.'),
       ...optional({ replication: about(integer, 'The current replication factor. Earlier releases omit this field.') }),
       ...optional({
-        protections: about(v.record(text, text), 'The security settings that a joining node needs, with example values.'),
+        protections: about(
+          v.record(text, text),
+          'The security settings that a joining node needs, with example values.',
+        ),
       }),
       nodes: v.array(
         open(
@@ -158,7 +175,10 @@ export const ClusterView = about(
             ...optional({
               zone: text,
               doors: about(v.record(text, text), 'The listener address for each protocol.'),
-              processes: about(v.array(open(v.object(member))), "The node's processes. Present only if the node runs more than one."),
+              processes: about(
+                v.array(open(v.object(member))),
+                "The node's processes. Present only if the node runs more than one.",
+              ),
             }),
           }),
         ),
@@ -167,7 +187,10 @@ export const ClusterView = about(
         v.object({
           group: integer,
           voters,
-          target: about(v.nullable(voters), 'The nodes that will hold the replicas after a move. Null if no replica is being moved.'),
+          target: about(
+            v.nullable(voters),
+            'The nodes that will hold the replicas after a move. Null if no replica is being moved.',
+          ),
           leader: about(integer, "The leader's node number. 0 means that no leader is known."),
         }),
       ),

@@ -6,7 +6,12 @@ import { about, flag, integer, optional, type Shape, table, text, texts } from '
 const vhost = v.optional(about(text, 'The virtual host. Omitted in the definitions of a single virtual host.'));
 const ignored = v.pipe(v.unknown(), v.description('Accepted for compatibility with RabbitMQ. It has no effect.'));
 const limits = v.record(text, integer);
-const accounts = v.optional(about(table, "For an SQS queue, the virtual host that each account in its ARNs refers to. Null means the queue's own virtual host."));
+const accounts = v.optional(
+  about(
+    table,
+    "For an SQS queue, the virtual host that each account in its ARNs refers to. Null means the queue's own virtual host.",
+  ),
+);
 
 /** The items of each section. Imports take the names of fields from here, to find misspelt ones. */
 const item = {
@@ -32,7 +37,9 @@ const item = {
     vhost,
     component: text,
     value: v.unknown(),
-    inactive: v.optional(about(flag, 'True for a push that cannot be read or whose user was deleted. Imports skip inactive items.')),
+    inactive: v.optional(
+      about(flag, 'True for a push that cannot be read or whose user was deleted. Imports skip inactive items.'),
+    ),
     accounts,
   }),
   global_parameters: v.object({ name: text, value: v.unknown() }),
@@ -63,7 +70,9 @@ const sections = Object.fromEntries(Object.entries(item).map(([name, one]) => [n
 /** A generated client would add empty lists and objects for the fields that a topic does not have, and these have a meaning. So it gets no fields. */
 const topics = v.pipe(
   sections.topics,
-  v.metadata({ items: { type: 'object', additionalProperties: true, description: 'A topic, in the same format as in an export.' } }),
+  v.metadata({
+    items: { type: 'object', additionalProperties: true, description: 'A topic, in the same format as in an export.' },
+  }),
 );
 
 export const Definitions = v.object(
@@ -75,7 +84,10 @@ export const Imported = v.object({
   imported: about(v.record(text, integer), 'The number of imported items in each section.'),
   skipped: about(texts, 'The items that were skipped, with the reasons.'),
   warnings: v.optional(
-    about(texts, 'Warnings, such as imported pushes and shovels that cannot run in this cluster, or users that were assigned to shovels automatically.'),
+    about(
+      texts,
+      'Warnings, such as imported pushes and shovels that cannot run in this cluster, or users that were assigned to shovels automatically.',
+    ),
   ),
 });
 export type Imported = Shape<typeof Imported>;

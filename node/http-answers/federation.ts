@@ -15,13 +15,21 @@ export const FederationLink = v.object({
   uri: about(text, "The upstream's first URI, without the user, password and query string."),
   node: about(text, 'The node that runs the link. Empty if no node reports that it is running the link.'),
   timestamp: about(text, 'The time when `state` last changed, in UTC.'),
-  status: about(v.picklist(['starting', 'running', 'error', 'shutdown']), "The status in RabbitMQ's terms. `shutdown` means that the link is paused."),
+  status: about(
+    v.picklist(['starting', 'running', 'error', 'shutdown']),
+    "The status in RabbitMQ's terms. `shutdown` means that the link is paused.",
+  ),
   ...optional({ error: about(text, 'The same text as `reason`. Present only if `status` is `error`.') }),
   name: about(text, "The link's name as it appears in findings and metrics."),
   user: text,
   paused: flag,
   state: status,
   ...{ reason, hint, since, forwarded, pending },
-  ...optional({ dropped: about(integer, 'The number of messages that were dropped because the exchange could not route them to a queue.') }),
+  ...optional({
+    dropped: about(
+      integer,
+      'The number of messages that were dropped because the exchange could not route them to a queue.',
+    ),
+  }),
 });
 export type FederationLink = Shape<typeof FederationLink>;

@@ -56,11 +56,17 @@ export type Received = Shape<typeof Received>;
 
 export const Published = v.object({
   id: v.nullable(id),
-  repeat: about(flag, 'True if an earlier message had the same idempotency key. `id` is then the ID of that earlier message.'),
+  repeat: about(
+    flag,
+    'True if an earlier message had the same idempotency key. `id` is then the ID of that earlier message.',
+  ),
 });
 export type Published = Shape<typeof Published>;
 
-const outcome = { status: about(integer, 'The HTTP status that a request for this item alone would have returned.'), ...optional(Problem.entries) };
+const outcome = {
+  status: about(integer, 'The HTTP status that a request for this item alone would have returned.'),
+  ...optional(Problem.entries),
+};
 const publishes = v.array(v.object({ ...outcome, ...optional(Published.entries) }));
 const leases = v.array(v.object(outcome));
 
@@ -85,7 +91,11 @@ export const RoutedBatch = v.object({ messages: v.array(v.object(optional({ rout
 export type RoutedBatch = Shape<typeof RoutedBatch>;
 
 export const FoundMessage = v.object({
-  ...optional({ id: about(text, 'For a message in a queue, the ID with which to replay it.'), partition: integer, offset: integer }),
+  ...optional({
+    id: about(text, 'For a message in a queue, the ID with which to replay it.'),
+    partition: integer,
+    offset: integer,
+  }),
   time: v.nullable(time),
   ...content,
 });

@@ -17,11 +17,23 @@ export type MqttSubscription = Shape<typeof MqttSubscription>;
 export const MqttSession = v.object({
   name: about(text, 'The MQTT client ID.'),
   vhost: text,
-  queue: about(v.nullable(text), "The session's queue. Null for a clean session, which ends when its connection closes."),
-  expiry_seconds: about(v.nullable(number), 'The number of seconds for which the session is kept after the client disconnects. Null means forever.'),
-  connected: about(v.nullable(flag), "Whether the client is connected. Null if this is unknown because the queue's shard is not responding."),
+  queue: about(
+    v.nullable(text),
+    "The session's queue. Null for a clean session, which ends when its connection closes.",
+  ),
+  expiry_seconds: about(
+    v.nullable(number),
+    'The number of seconds for which the session is kept after the client disconnects. Null means forever.',
+  ),
+  connected: about(
+    v.nullable(flag),
+    "Whether the client is connected. Null if this is unknown because the queue's shard is not responding.",
+  ),
   ...optional({
-    connection: about(Connection, "The client's connection. Viewing another user's connection requires the tag `monitoring`."),
+    connection: about(
+      Connection,
+      "The client's connection. Viewing another user's connection requires the tag `monitoring`.",
+    ),
     // A clean session has none of these.
     ...{ messages: integer, messages_ready: integer, messages_unacknowledged: integer, message_bytes: integer },
     subscription_count: integer,

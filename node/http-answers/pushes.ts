@@ -18,7 +18,10 @@ export const Push = v.object({
   ),
   reason: about(v.nullable(text), 'The reason why no messages are being delivered, or null.'),
   hint: about(v.nullable(text), 'The suggested action, or null.'),
-  waiting: about(v.nullable(integer), 'The number of messages waiting in the source queue, or the lag in the source stream. Null means unknown.'),
+  waiting: about(
+    v.nullable(integer),
+    'The number of messages waiting in the source queue, or the lag in the source stream. Null means unknown.',
+  ),
   // The process that runs the push tells these. It counts from the moment that the push came to it.
   ...optional({
     node: text,
@@ -28,7 +31,11 @@ export const Push = v.object({
     failed_in_row: about(integer, 'The number of failures since the target last accepted a message.'),
     skipped: about(integer, 'The number of records that retention deleted before they could be sent.'),
     in_flight: about(integer, 'The number of requests that are waiting for a response.'),
-    last_answer: v.object({ at: time, status: about(v.nullable(integer), 'The HTTP status. Null means that there was no response.'), text }),
+    last_answer: v.object({
+      at: time,
+      status: about(v.nullable(integer), 'The HTTP status. Null means that there was no response.'),
+      text,
+    }),
   }),
 });
 export type Push = Shape<typeof Push>;

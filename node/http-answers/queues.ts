@@ -15,7 +15,10 @@ export const Retention = v.object({
 export type Retention = Shape<typeof Retention>;
 
 export const Redrive = v.object({
-  to: about(v.nullable(text), 'The destination queue. Null means that each dead letter is sent back to its source queue.'),
+  to: about(
+    v.nullable(text),
+    'The destination queue. Null means that each dead letter is sent back to its source queue.',
+  ),
   per_second: integer,
   state: v.picklist(['running', 'done', 'cancelled', 'failed']),
   total: integer,
@@ -29,7 +32,10 @@ export const StreamReader = v.object({
   name: about(text, 'The consumer tag.'),
   next_offset: known,
   behind: about(known, 'The number of records that the reader has not acknowledged.'),
-  connection: about(v.nullable(text), "The reader's connection. Null if the reader is disconnected; the stream still stores its offset."),
+  connection: about(
+    v.nullable(text),
+    "The reader's connection. Null if the reader is disconnected; the stream still stores its offset.",
+  ),
   push: v.optional(about(text, 'If the reader is a push, the name of the push. A push has no connection.')),
   ...optional({ channel: integer, client: v.nullable(text), user: text, node: text, ack_rate: v.nullable(number) }),
 });
@@ -37,12 +43,17 @@ export type StreamReader = Shape<typeof StreamReader>;
 
 export const StreamGroup = v.object({
   name: text,
-  pending: v.optional(about(integer, 'For a Redis consumer group, the number of entries that were delivered but not acknowledged.')),
+  pending: v.optional(
+    about(integer, 'For a Redis consumer group, the number of entries that were delivered but not acknowledged.'),
+  ),
   state: v.nullable(text),
   members: known,
   next_offset: about(known, "The group's committed offset in this stream. Null if the group has not committed one."),
   behind: known,
-  behind_max: about(known, 'The lag, assuming that the group starts at the first record if it has no committed offset.'),
+  behind_max: about(
+    known,
+    'The lag, assuming that the group starts at the first record if it has no committed offset.',
+  ),
 });
 export type StreamGroup = Shape<typeof StreamGroup>;
 
@@ -52,11 +63,17 @@ export const MessageBalance = v.object({
   removed: about(
     v.object({
       acknowledged: integer,
-      moved: about(integer, 'Messages moved by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange.'),
+      moved: about(
+        integer,
+        'Messages moved by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange.',
+      ),
       dead_lettered: integer,
       expired: integer,
       dropped_at_limit: integer,
-      rejected: about(integer, 'Messages rejected by a consumer or at the delivery limit, and messages that were unroutable after a shovel or a delay.'),
+      rejected: about(
+        integer,
+        'Messages rejected by a consumer or at the delivery limit, and messages that were unroutable after a shovel or a delay.',
+      ),
       purged: integer,
       deleted_with_queue: integer,
       lost_with_non_durable_queue: integer,
@@ -79,7 +96,10 @@ const messageCounts = {
   messages_ready: integer,
   messages_unacknowledged: integer,
   messages_delayed: integer,
-  messages_dlx: about(integer, 'The number of dead letters and redriven messages that are in transit to another queue.'),
+  messages_dlx: about(
+    integer,
+    'The number of dead letters and redriven messages that are in transit to another queue.',
+  ),
   messages_details: Details,
   messages_ready_details: Details,
   messages_unacknowledged_details: Details,
@@ -92,7 +112,10 @@ export type QueueTotals = Shape<typeof QueueTotals>;
 export const Queue = v.object({
   ...declared,
   exclusive: flag,
-  state: about(v.picklist(['running', 'down']), 'The state of the queue. `down` means that its shard is not responding, so its message counts are omitted.'),
+  state: about(
+    v.picklist(['running', 'down']),
+    'The state of the queue. `down` means that its shard is not responding, so its message counts are omitted.',
+  ),
   message_stats: Counts,
   oldest_message_seconds: about(known, 'The age of the oldest ready message, in seconds. Null if no message is ready.'),
   head_message_timestamp: about(known, 'The timestamp of the first message, in seconds since the Unix epoch.'),
@@ -100,7 +123,10 @@ export const Queue = v.object({
     ...messageCounts,
     ...{ message_bytes: integer, consumers: integer, redrive: Redrive },
     ...{ node: text, leader: v.nullable(text), members: texts, online: texts },
-    pushes: about(integer, 'The number of pushes that read from the queue, if there are any. `consumers` includes them unless they are paused or blocked.'),
+    pushes: about(
+      integer,
+      'The number of pushes that read from the queue, if there are any. `consumers` includes them unless they are paused or blocked.',
+    ),
     // Only streams have these.
     ...{ topic: text, partition: integer, retention: Retention, first_offset: integer, next_offset: integer },
     ...{ first_time: v.nullable(time), last_time: v.nullable(time) },
@@ -108,12 +134,21 @@ export const Queue = v.object({
       integer,
       'For a stream with transactions, the offset at which the first open transaction starts. It equals `next_offset` if no transaction is open.',
     ),
-    last_offset: about(integer, 'For a stream with transactions, the offset at which a reader that requests `last` starts.'),
+    last_offset: about(
+      integer,
+      'For a stream with transactions, the offset at which a reader that requests `last` starts.',
+    ),
     behind: about(known, 'For a stream, the lag of its slowest reader.'),
-    message_balance: about(MessageBalance, 'The number of messages received, currently stored and removed. Omitted when queues are listed.'),
+    message_balance: about(
+      MessageBalance,
+      'The number of messages received, currently stored and removed. Omitted when queues are listed.',
+    ),
     consumer_details: about(v.array(Consumer), "The queue's consumers. Omitted when queues are listed."),
     readers: about(v.array(StreamReader), 'For a stream, its readers, slowest first. Omitted when queues are listed.'),
-    groups: about(v.array(StreamGroup), 'For a stream, its consumer groups, slowest first. Omitted when queues are listed.'),
+    groups: about(
+      v.array(StreamGroup),
+      'For a stream, its consumer groups, slowest first. Omitted when queues are listed.',
+    ),
   }),
 });
 export type Queue = Shape<typeof Queue>;
@@ -148,7 +183,10 @@ export const DeadLetters = v.object({
   exchange: text,
   routing_key: text,
   messages: about(integer, 'The number of dead letters in this group, among the messages that were examined.'),
-  first: about(number, 'The time when the first of these messages was dead-lettered, in milliseconds since the Unix epoch.'),
+  first: about(
+    number,
+    'The time when the first of these messages was dead-lettered, in milliseconds since the Unix epoch.',
+  ),
   last: number,
   looked_at: integer,
   queue_messages: integer,

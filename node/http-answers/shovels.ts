@@ -12,14 +12,20 @@ export const Shovel = v.object({
   type: v.picklist(['dynamic']),
   node: about(text, 'The node that runs the shovel. Empty if no node reports that it is running the shovel.'),
   timestamp: about(text, 'The time when `status` last changed, in UTC.'),
-  state: about(v.picklist(['starting', 'running', 'terminated']), "The state in RabbitMQ's terms. `terminated` means that the shovel is paused or blocked."),
+  state: about(
+    v.picklist(['starting', 'running', 'terminated']),
+    "The state in RabbitMQ's terms. `terminated` means that the shovel is paused or blocked.",
+  ),
   blocked_status: v.picklist(['running', 'blocked']),
   ...{ src_uri: text, src_protocol: text, dest_uri: text, dest_protocol: text },
   ...optional({ src_queue: text, src_exchange: text, src_exchange_key: text, src_address: text, src_vhost: text }),
   ...optional({ dest_queue: text, dest_exchange: text, dest_exchange_key: text, dest_address: text, dest_vhost: text }),
   ...optional({
     component: text,
-    value: about(table, "The shovel's parameter value, as in RabbitMQ. Present only when a single shovel is requested."),
+    value: about(
+      table,
+      "The shovel's parameter value, as in RabbitMQ. Present only when a single shovel is requested.",
+    ),
   }),
   user: text,
   paused: flag,

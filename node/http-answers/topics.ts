@@ -29,11 +29,17 @@ export const TopicReader = v.object({
   partitions: known,
   lag: known,
   lag_max: about(known, lagMax),
-  furthest: about(v.nullable(v.object({ partition: integer, offset: integer })), 'The partition in which the reader has its highest lag, and its offset there.'),
+  furthest: about(
+    v.nullable(v.object({ partition: integer, offset: integer })),
+    'The partition in which the reader has its highest lag, and its offset there.',
+  ),
   ...optional({
     // Only a consumer group has these.
     ...{ state: v.nullable(text), members: known },
-    pending: about(integer, 'For a Redis consumer group, the number of entries that were delivered but not acknowledged.'),
+    pending: about(
+      integer,
+      'For a Redis consumer group, the number of entries that were delivered but not acknowledged.',
+    ),
     push: about(text, 'If the reader is a push, the name of the push. A push has no connection.'),
     // Only a reader by AMQP has these, which are null while it is away.
     ...{ connection: v.nullable(text), client: v.nullable(text) },
@@ -75,13 +81,19 @@ export type TopicPartitions = Shape<typeof TopicPartitions>;
 
 const group = {
   ...{ vhost: text, name: text, protocol, lag: integer, lag_max: about(integer, lagMax) },
-  state: about(v.nullable(text), 'The state of the Kafka consumer group. Null for a named AMQP reader or a Redis consumer group.'),
+  state: about(
+    v.nullable(text),
+    'The state of the Kafka consumer group. Null for a named AMQP reader or a Redis consumer group.',
+  ),
 };
 const place = { topic: text, partition: integer };
 
 export const ListedGroup = v.object({
   ...group,
-  members: about(known, 'The number of members. For a Redis consumer group, the highest number of consumers on any one of its streams.'),
+  members: about(
+    known,
+    'The number of members. For a Redis consumer group, the highest number of consumers on any one of its streams.',
+  ),
   topics: texts,
   partitions: integer,
 });

@@ -10,10 +10,16 @@ export const Transaction = v.object({
   state: v.picklist(['open', 'committing', 'aborting']),
   began_at: time,
   age_seconds: integer,
-  deadline: about(integer, 'The time at which the transaction is aborted if it is still open, in milliseconds since the Unix epoch.'),
+  deadline: about(
+    integer,
+    'The time at which the transaction is aborted if it is still open, in milliseconds since the Unix epoch.',
+  ),
   producer_id: about(text, 'The producer ID, a 63-bit integer written as a string.'),
   producer_epoch: integer,
-  topics: about(v.array(v.object({ name: text, partitions: v.array(integer) })), "The transaction's first 100 partitions, grouped by topic."),
+  topics: about(
+    v.array(v.object({ name: text, partitions: v.array(integer) })),
+    "The transaction's first 100 partitions, grouped by topic.",
+  ),
   partitions: integer,
   has_offsets: about(flag, 'True if the transaction includes consumer group offsets.'),
 });
@@ -22,6 +28,9 @@ export type Transaction = Shape<typeof Transaction>;
 export const Transactions = v.object({
   items: about(v.array(Transaction), 'The transactions, oldest first.'),
   total_count: about(integer, 'The total number of transactions, including those that are not listed.'),
-  complete: about(flag, 'False if the list may be incomplete because a transaction coordinator is missing or not responding.'),
+  complete: about(
+    flag,
+    'False if the list may be incomplete because a transaction coordinator is missing or not responding.',
+  ),
 });
 export type Transactions = Shape<typeof Transactions>;

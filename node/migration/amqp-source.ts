@@ -290,7 +290,8 @@ export class AmqpSource {
 
   #add({ tag, payload, propertiesStart, bodyStart, bodyBytes }: Received): void {
     if (!this.#isChannelOpen || this.#error !== null) return;
-    if (bodyBytes > bodyBytesMax) return this.#fail(new Error(`the broker sent a message that is too large (${bodyBytes} bytes)`));
+    if (bodyBytes > bodyBytesMax)
+      return this.#fail(new Error(`the broker sent a message that is too large (${bodyBytes} bytes)`));
     if (--this.#owed === 0) this.#cancel();
     const [key, properties] = [payload.subarray(0, propertiesStart), payload.subarray(propertiesStart, bodyStart)];
     this.#deliveries.push({ tag, key, properties, body: [payload.subarray(bodyStart)], bodyBytes });

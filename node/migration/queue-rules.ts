@@ -123,7 +123,8 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLette
   for (const [setting, counts] of Object.entries(mustBeEqual)) {
     const usual = setting === 'overflow' ? 'drop-head' : undefined;
     const [own, other] = [here, there].map((queue) => textOf(queue, setting) ?? usual);
-    if (counts && own !== other) return `${setting} is ${shownSetting(own)} on Warren, but ${shownSetting(other)} on the source broker`;
+    if (counts && own !== other)
+      return `${setting} is ${shownSetting(own)} on Warren, but ${shownSetting(other)} on the source broker`;
   }
   return null;
 }
@@ -145,7 +146,8 @@ export const needsRequests = (queue: QueueRow): boolean => queue.type === 'quoru
 
 /** Returns why no message may be taken from the queue now, or null. */
 export function obstacleOf(queue: QueueRow, consumers: number): string | null {
-  if (consumers > 0) return 'the queue has consumers on the source broker: its messages will move after the last consumer stops';
+  if (consumers > 0)
+    return 'the queue has consumers on the source broker: its messages will move after the last consumer stops';
   // A cancelled consumer may still return older messages. A quorum queue counts it as a consumer until then, and the list has late numbers for that type.
   if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0)
     return 'a client of the source broker has older unacked messages: the remaining messages will move after the client settles them';

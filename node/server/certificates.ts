@@ -19,7 +19,8 @@ export function readCertificates(bytes: Buffer): Read<X509Certificate[]> {
     try {
       certificates.push(new X509Certificate(der));
     } catch (error) {
-      const which = blocks.length > 1 ? `certificate ${at + 1} in the file is damaged` : 'is not a PEM or DER certificate';
+      const which =
+        blocks.length > 1 ? `certificate ${at + 1} in the file is damaged` : 'is not a PEM or DER certificate';
       return fail(`${which} (${(error as Error).message})${containerHint(bytes)}`);
     }
   }
@@ -29,10 +30,13 @@ export function readCertificates(bytes: Buffer): Read<X509Certificate[]> {
 /** Files of Windows and Java that hold certificates within another format. */
 function containerHint(bytes: Buffer): string {
   const isPkcs12 = bytes[0] === 0x30 && bytes.subarray(0, 8).includes(Buffer.from([2, 1, 3]));
-  if (isPkcs12) return ': the file is in PKCS#12 format. Convert it with "openssl pkcs12 -in FILE -nodes -out FILE.pem"';
+  if (isPkcs12)
+    return ': the file is in PKCS#12 format. Convert it with "openssl pkcs12 -in FILE -nodes -out FILE.pem"';
   const signed = Buffer.from('06092a864886f70d010702', 'hex');
   const isPkcs7 = bytes.includes('-----BEGIN PKCS7-----') || bytes.subarray(0, 32).includes(signed);
-  return isPkcs7 ? ': the file is in PKCS#7 format. Convert it with "openssl pkcs7 -print_certs -in FILE -out FILE.pem"' : '';
+  return isPkcs7
+    ? ': the file is in PKCS#7 format. Convert it with "openssl pkcs7 -print_certs -in FILE -out FILE.pem"'
+    : '';
 }
 
 /** Returns all lists of revoked certificates of a file in PEM, at least one. */

@@ -115,7 +115,9 @@ export function openDataFolder(config: NodeConfig, self: ProcessName = processNa
   // A full disk can only be emptied by consumers, and these need the node: free some space for its start.
   emptySpareFile(config.dataFolder);
   const again = takeDataFolder(config, self);
-  return again !== 'full' ? again : { ok: false, error: `data directory ${config.dataFolder}: no space left on the disk` };
+  return again !== 'full'
+    ? again
+    : { ok: false, error: `data directory ${config.dataFolder}: no space left on the disk` };
 }
 
 function takeDataFolder(config: NodeConfig, self: ProcessName): DataFolderResult | 'full' {

@@ -102,7 +102,10 @@ export function proposeFirstUser(
         if (result?.code !== ResultCode.ok) return void again();
         if (first.file === null) log.info({ user: first.user }, 'the first user was created from default.user');
         else
-          log.warn({ user: first.user, file: first.file }, 'the first user was created with a random password, which is stored in this file');
+          log.warn(
+            { user: first.user, file: first.file },
+            'the first user was created with a random password, which is stored in this file',
+          );
       });
     }, again);
   };

@@ -183,8 +183,7 @@ class Server implements NodeServer {
         log.warn({ reason: refused }, 'this process cannot transfer its replicas to other processes yet');
       this.#cannotLeave = refused;
       this.#report();
-      if (refused === null)
-        return log.info('this process is no longer needed; it will transfer its replicas and exit');
+      if (refused === null) return log.info('this process is no longer needed; it will transfer its replicas and exit');
       await sleep(leaveMilliseconds);
     }
   }

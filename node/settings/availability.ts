@@ -34,7 +34,12 @@ export const availabilitySettings = {
     60_000,
     'A node renews its metadata lease, which it needs to route messages, when less than this time remains on the lease.',
   ),
-  'lease.request.milliseconds': integer(500, 10, 10_000, "The interval between a node's requests for a metadata lease, which it needs to route messages."),
+  'lease.request.milliseconds': integer(
+    500,
+    10,
+    10_000,
+    "The interval between a node's requests for a metadata lease, which it needs to route messages.",
+  ),
   'lease.clock.step.milliseconds': integer(
     500,
     10,
@@ -47,7 +52,12 @@ export const availabilitySettings = {
     60_000,
     'A node stops routing messages when no other node has heard from it for this long. Must be the same on all nodes.',
   ),
-  'balance.milliseconds': integer(250, 10, 600_000, 'The interval at which the cluster checks that Raft leaders are spread evenly across the nodes.'),
+  'balance.milliseconds': integer(
+    250,
+    10,
+    600_000,
+    'The interval at which the cluster checks that Raft leaders are spread evenly across the nodes.',
+  ),
   'hand.over.milliseconds': integer(
     2000,
     0,

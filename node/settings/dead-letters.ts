@@ -11,8 +11,18 @@ export const deadLetterSettings = {
     64 * MiB,
     'The maximum total size of the dead letters in flight from one shard to another. A single dead letter that exceeds the limit is still sent.',
   ),
-  'outbox.route.letters.max': integer(256, 1, 16_384, 'The maximum number of dead letters that one Raft log entry routes.'),
-  'outbox.route.queues.max': integer(16_384, 1, 65_536, 'The maximum number of destination queues for the dead letters that one Raft log entry routes.'),
+  'outbox.route.letters.max': integer(
+    256,
+    1,
+    16_384,
+    'The maximum number of dead letters that one Raft log entry routes.',
+  ),
+  'outbox.route.queues.max': integer(
+    16_384,
+    1,
+    65_536,
+    'The maximum number of destination queues for the dead letters that one Raft log entry routes.',
+  ),
 } as const satisfies Table;
 
 export const outboxLimits = (settings: Values<typeof deadLetterSettings>): ClusterLimits['outbox'] => ({

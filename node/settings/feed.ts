@@ -28,9 +28,24 @@ export const feedSettings = {
     60_000,
     'How long a lagging replica has to catch up to the state already seen by a node that wants to read a queue from it.',
   ),
-  'feed.retry.milliseconds': integer(100, 10, 60_000, 'How long a node waits before it tries again to find a remote replica to read a queue from.'),
-  'feed.avoid.milliseconds': integer(2000, 10, 600_000, 'After reading from a remote replica fails, a node prefers other replicas for this long.'),
-  'feed.frame.bytes': bytes(256 * KiB, 4 * KiB, 1 * MiB, 'The batch size at which a replica sends queue messages to another node that reads from it.'),
+  'feed.retry.milliseconds': integer(
+    100,
+    10,
+    60_000,
+    'How long a node waits before it tries again to find a remote replica to read a queue from.',
+  ),
+  'feed.avoid.milliseconds': integer(
+    2000,
+    10,
+    600_000,
+    'After reading from a remote replica fails, a node prefers other replicas for this long.',
+  ),
+  'feed.frame.bytes': bytes(
+    256 * KiB,
+    4 * KiB,
+    1 * MiB,
+    'The batch size at which a replica sends queue messages to another node that reads from it.',
+  ),
   'feed.query.milliseconds': integer(
     2000,
     50,
@@ -43,8 +58,18 @@ export const feedSettings = {
     600_000,
     "The timeout for requesting a queue's message count from another node.",
   ),
-  'feed.answer.bytes.max': bytes(4 * MiB, 64 * KiB, 64 * MiB, 'The maximum total size of the messages in flight from this node to another node that requested them.'),
-  'feed.questions.max': integer(1024, 16, 1_000_000, 'The maximum number of queue read requests from one other node that can be pending on this node.'),
+  'feed.answer.bytes.max': bytes(
+    4 * MiB,
+    64 * KiB,
+    64 * MiB,
+    'The maximum total size of the messages in flight from this node to another node that requested them.',
+  ),
+  'feed.questions.max': integer(
+    1024,
+    16,
+    1_000_000,
+    'The maximum number of queue read requests from one other node that can be pending on this node.',
+  ),
   'feed.entries.bytes.max': bytes(
     8 * MiB,
     0,

@@ -43,7 +43,12 @@ export const kafkaSettings = {
   'kafka.outside.address': address(
     "The address advertised for this node to Kafka clients outside the cluster's network. Setting it opens kafka.outside.port, and clients that connect to that port receive the nodes' outside addresses.",
   ),
-  'kafka.outside.port': integer(9192, 1, 65535, "The port for Kafka clients outside the cluster's network. It is open only if kafka.outside.address is set."),
+  'kafka.outside.port': integer(
+    9192,
+    1,
+    65535,
+    "The port for Kafka clients outside the cluster's network. It is open only if kafka.outside.address is set.",
+  ),
   'kafka.tls.host': list(
     [],
     16,
@@ -52,8 +57,15 @@ export const kafkaSettings = {
     'The addresses to listen on for Kafka clients that use TLS. Defaults to kafka.host.',
   ),
   'kafka.tls.port': integer(0, 0, 65535, 'The port for Kafka clients that use TLS, such as 9292. 0 disables the port.'),
-  'kafka.tls.address': address('The address advertised for this node to Kafka clients that use TLS. Defaults to the host that other nodes use to reach this node, with kafka.tls.port.'),
-  'kafka.connections.max': integer(10_000, 1, 1_000_000, 'The maximum number of Kafka client connections to this node.'),
+  'kafka.tls.address': address(
+    'The address advertised for this node to Kafka clients that use TLS. Defaults to the host that other nodes use to reach this node, with kafka.tls.port.',
+  ),
+  'kafka.connections.max': integer(
+    10_000,
+    1,
+    1_000_000,
+    'The maximum number of Kafka client connections to this node.',
+  ),
   'kafka.handshake.milliseconds': integer(
     10_000,
     100,
@@ -109,7 +121,12 @@ export const kafkaSettings = {
     10_000_000,
     'The maximum number of records in a Kafka record batch. A batch is also rejected if its number of headers exceeds ten times this value.',
   ),
-  'kafka.record.headers.max': integer(2_000, 100, 100_000, 'The maximum number of headers in a Kafka record. Records with more headers are rejected.'),
+  'kafka.record.headers.max': integer(
+    2_000,
+    100,
+    100_000,
+    'The maximum number of headers in a Kafka record. Records with more headers are rejected.',
+  ),
   'kafka.coordinator.milliseconds': integer(
     10_000,
     100,
@@ -177,7 +194,12 @@ export const kafkaSettings = {
     1_600_000,
     'The maximum number of Kafka transactional IDs per virtual host, divided evenly among 16 slots. When a slot is full, a new ID replaces the least recently used ID.',
   ),
-  'kafka.transaction.id.bytes.max': integer(512, 64, 32_767, 'The maximum length of a Kafka transactional ID, in bytes.'),
+  'kafka.transaction.id.bytes.max': integer(
+    512,
+    64,
+    32_767,
+    'The maximum length of a Kafka transactional ID, in bytes.',
+  ),
   'kafka.transaction.partitions.max': integer(
     10_000,
     1,
@@ -190,7 +212,12 @@ export const kafkaSettings = {
     10_000_000,
     'The maximum number of rows, of about 150 bytes of memory each, that a Raft group uses to track Kafka transactions. An open or aborted transaction uses one row per partition, and its pending offsets also use rows.',
   ),
-  'kafka.partitions': integer(1, 1, 1_000, 'The number of partitions of a new Kafka topic when the client does not specify a number.'),
+  'kafka.partitions': integer(
+    1,
+    1,
+    1_000,
+    'The number of partitions of a new Kafka topic when the client does not specify a number.',
+  ),
   'kafka.retention.milliseconds': integer(
     7 * 24 * 3600 * 1000,
     0,

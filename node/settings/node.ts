@@ -69,14 +69,24 @@ export const nodeSettings = {
     ['', 'accept-loss'],
     'Set this to accept-loss only if a majority of the nodes is permanently lost. The node then starts alone and rejects clients so that warren backup can read its data, and it can never rejoin its cluster.',
   ),
-  'cluster.rescue.process': integer(1, 1, 64, 'The number of the process to start when cluster.rescue is set on a node that has several processes.'),
+  'cluster.rescue.process': integer(
+    1,
+    1,
+    64,
+    'The number of the process to start when cluster.rescue is set on a node that has several processes.',
+  ),
   'cluster.secret': secret(
     '',
     /^$|^\S{16,256}$/,
     '16 to 256 characters without spaces',
     'The shared secret that nodes use to authenticate each other. It must be the same on all nodes, and is required if the cluster has more than one node.',
   ),
-  'cluster.secret.file': common(path('', 'A file that contains cluster.secret, the shared secret that nodes use to authenticate each other. The secret must be the same on all nodes.')),
+  'cluster.secret.file': common(
+    path(
+      '',
+      'A file that contains cluster.secret, the shared secret that nodes use to authenticate each other. The secret must be the same on all nodes.',
+    ),
+  ),
   'cluster.secret.next': secret(
     '',
     /^$|^\S{16,256}$/,
@@ -91,12 +101,33 @@ export const nodeSettings = {
     'The old secret during a rotation of cluster.secret. This node still accepts nodes that use the old secret, and data that was encrypted with it is re-encrypted with the current secret.',
   ),
   'cluster.secret.previous.file': path('', 'A file that contains the value of cluster.secret.previous.'),
-  'data.folder': common(path('./data', 'The directory for stored data. The node creates a subdirectory in it that is named after the node.', /^[^\0]+$/)),
-  'default.user': common(
-    text('guest', /^[^\0:]{1,255}$/, '1 to 255 characters without a colon', 'The name of the administrator user that is created when a new cluster first starts.'),
+  'data.folder': common(
+    path(
+      './data',
+      'The directory for stored data. The node creates a subdirectory in it that is named after the node.',
+      /^[^\0]+$/,
+    ),
   ),
-  'default.password': secret('guest', /^[^\0]{1,255}$/, '1 to 255 characters', 'The password of default.user, the administrator that is created when a new cluster first starts.'),
-  'default.password.file': common(path('', 'A file that contains default.password, the password of the administrator that is created when a new cluster first starts.')),
+  'default.user': common(
+    text(
+      'guest',
+      /^[^\0:]{1,255}$/,
+      '1 to 255 characters without a colon',
+      'The name of the administrator user that is created when a new cluster first starts.',
+    ),
+  ),
+  'default.password': secret(
+    'guest',
+    /^[^\0]{1,255}$/,
+    '1 to 255 characters',
+    'The password of default.user, the administrator that is created when a new cluster first starts.',
+  ),
+  'default.password.file': common(
+    path(
+      '',
+      'A file that contains default.password, the password of the administrator that is created when a new cluster first starts.',
+    ),
+  ),
   'password.length.min': integer(1, 1, 255, 'The minimum number of characters in a new user password.'),
   'password.pattern': text(
     '',
@@ -133,12 +164,21 @@ export const nodeSettings = {
       'The minimum severity of the messages that the node logs.',
     ),
   ),
-  'log.format': choice('json', ['json', 'pretty'], "The format of the node's log output: json writes one JSON object per line, and pretty writes human-readable text."),
+  'log.format': choice(
+    'json',
+    ['json', 'pretty'],
+    "The format of the node's log output: json writes one JSON object per line, and pretty writes human-readable text.",
+  ),
   'log.waiting.bytes': bytes(
     1 * MiB,
     0,
     1 * GiB,
     'The amount of log output that is buffered in memory when the program that reads it is slow. When the buffer is full, further lines are dropped and counted.',
   ),
-  'stop.milliseconds': integer(10_000, 100, 600_000, 'The time limit for a graceful shutdown. After this time, the process exits even if the shutdown is incomplete.'),
+  'stop.milliseconds': integer(
+    10_000,
+    100,
+    600_000,
+    'The time limit for a graceful shutdown. After this time, the process exits even if the shutdown is incomplete.',
+  ),
 } as const satisfies Table;

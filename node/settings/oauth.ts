@@ -40,7 +40,9 @@ export const oauthSettings = {
     'internal, oauth2 or both',
     'The enabled authentication backends. The internal backend checks users stored in the cluster, and oauth2 accepts an OAuth 2 token that the client sends as its password.',
   ),
-  'oauth.issuer': url("The URL of the OAuth 2 provider that issues tokens. The node also uses this URL to discover the provider's signing keys."),
+  'oauth.issuer': url(
+    "The URL of the OAuth 2 provider that issues tokens. The node also uses this URL to discover the provider's signing keys.",
+  ),
   'oauth.resource.server.id': text(
     '',
     /^\S{0,255}$/,
@@ -79,7 +81,11 @@ export const oauthSettings = {
     1 * MiB,
     'The maximum size of an OAuth 2 token. The amount of data that a client may send before it logs in is raised by this size.',
   ),
-  'oauth.verify.aud': choice('true', ['true', 'false'], 'Whether the node checks the audience (aud) claim of OAuth 2 tokens. If false, tokens for any audience are accepted.'),
+  'oauth.verify.aud': choice(
+    'true',
+    ['true', 'false'],
+    'Whether the node checks the audience (aud) claim of OAuth 2 tokens. If false, tokens for any audience are accepted.',
+  ),
   'oauth.algorithms': list(
     algorithms,
     16,
@@ -94,8 +100,15 @@ export const oauthSettings = {
     'ID=FILE, separated by commas',
     "PEM files with the OAuth 2 provider's public keys, by key ID. Use this setting if the node cannot fetch the keys from the provider.",
   ),
-  'oauth.default.key': text('', /^[^\0]{0,255}$/, 'a key ID', 'The ID of the key that verifies OAuth 2 tokens that do not specify a key ID.'),
-  'oauth.jwks.uri': url("The URL of the OAuth 2 provider's signing keys (JWKS). By default, it is discovered through oauth.issuer."),
+  'oauth.default.key': text(
+    '',
+    /^[^\0]{0,255}$/,
+    'a key ID',
+    'The ID of the key that verifies OAuth 2 tokens that do not specify a key ID.',
+  ),
+  'oauth.jwks.uri': url(
+    "The URL of the OAuth 2 provider's signing keys (JWKS). By default, it is discovered through oauth.issuer.",
+  ),
   'oauth.discovery.path': text(
     '.well-known/openid-configuration',
     /^[^\s]{1,1024}$/,
@@ -120,19 +133,38 @@ export const oauthSettings = {
     365 * 86_400_000,
     'How long cached signing keys remain valid while the OAuth 2 provider is unreachable, measured from its last response.',
   ),
-  'oauth.ca.file': path('', "A file with the CA certificates that verify the OAuth 2 provider's TLS certificate. If empty, the default CAs are used."),
+  'oauth.ca.file': path(
+    '',
+    "A file with the CA certificates that verify the OAuth 2 provider's TLS certificate. If empty, the default CAs are used.",
+  ),
   'oauth.client.id': text(
     '',
     /^[^\0]{0,255}$/,
     'up to 255 characters',
     'The client ID under which the web UI is registered with the OAuth 2 provider. If empty, the web UI offers only password login.',
   ),
-  'oauth.client.secret': secret('', /^[^\0]{0,1024}$/, 'up to 1024 characters', "The web UI's OAuth 2 client secret, if the provider issued one for oauth.client.id."),
+  'oauth.client.secret': secret(
+    '',
+    /^[^\0]{0,1024}$/,
+    'up to 1024 characters',
+    "The web UI's OAuth 2 client secret, if the provider issued one for oauth.client.id.",
+  ),
   'oauth.client.secret.file': path('', 'A file that contains the value of oauth.client.secret.'),
-  'oauth.scopes': text('openid profile', /^[^\0]{1,4096}$/, 'scopes, separated by spaces', 'The scopes that the web UI requests from the OAuth 2 provider.'),
-  'oauth.authorization.endpoint': url('The URL where web UI users log in at the OAuth 2 provider. By default, it is discovered through oauth.issuer.'),
-  'oauth.authorization.parameters': parameters('Additional parameters to send to the OAuth 2 authorization endpoint, such as resource=rabbitmq.'),
-  'oauth.token.endpoint': url('The URL from which the node obtains the OAuth 2 token for a web UI login. By default, it is discovered through oauth.issuer.'),
+  'oauth.scopes': text(
+    'openid profile',
+    /^[^\0]{1,4096}$/,
+    'scopes, separated by spaces',
+    'The scopes that the web UI requests from the OAuth 2 provider.',
+  ),
+  'oauth.authorization.endpoint': url(
+    'The URL where web UI users log in at the OAuth 2 provider. By default, it is discovered through oauth.issuer.',
+  ),
+  'oauth.authorization.parameters': parameters(
+    'Additional parameters to send to the OAuth 2 authorization endpoint, such as resource=rabbitmq.',
+  ),
+  'oauth.token.endpoint': url(
+    'The URL from which the node obtains the OAuth 2 token for a web UI login. By default, it is discovered through oauth.issuer.',
+  ),
   'oauth.token.parameters': parameters('Additional parameters to send to the OAuth 2 token endpoint.'),
 } as const satisfies Table;
 

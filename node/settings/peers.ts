@@ -19,9 +19,19 @@ import {
 
 export const peerSettings = {
   'peer.host': common(
-    text('127.0.0.1', hostPattern, hostAllowed, 'The address to listen on for connections from other nodes. 0.0.0.0 means all IPv4 addresses.'),
+    text(
+      '127.0.0.1',
+      hostPattern,
+      hostAllowed,
+      'The address to listen on for connections from other nodes. 0.0.0.0 means all IPv4 addresses.',
+    ),
   ),
-  'peer.port': integer(0, 0, 65535, "The port for connections from other nodes. 0 means this node's port in cluster.nodes, or 25672 if cluster.nodes is empty."),
+  'peer.port': integer(
+    0,
+    0,
+    65535,
+    "The port for connections from other nodes. 0 means this node's port in cluster.nodes, or 25672 if cluster.nodes is empty.",
+  ),
   'peer.address': text(
     '',
     new RegExp(`^$|${addressPattern.source}`),
@@ -35,7 +45,10 @@ export const peerSettings = {
       'Whether connections between nodes use mutual TLS, with the files in peer.tls.certificate.file, peer.tls.key.file and peer.tls.ca.file. Use optional, which also allows connections without TLS, until all nodes have certificates, and then required.',
     ),
   ),
-  'peer.tls.certificate.file': path('', 'A file with the certificate that this node presents to other nodes. One of the names in the certificate must equal node.name.'),
+  'peer.tls.certificate.file': path(
+    '',
+    'A file with the certificate that this node presents to other nodes. One of the names in the certificate must equal node.name.',
+  ),
   'peer.tls.key.file': path('', 'A file with the private key for the certificate in peer.tls.certificate.file.'),
   'peer.tls.key.password': secret(
     '',
@@ -44,7 +57,10 @@ export const peerSettings = {
     'The passphrase of the private key in peer.tls.key.file, if the key is encrypted.',
   ),
   'peer.tls.key.password.file': path('', 'A file that contains the value of peer.tls.key.password.'),
-  'peer.tls.ca.file': path('', 'A file with the CA certificates that verify the certificates of other nodes. It can contain several CAs, for example during a CA rotation.'),
+  'peer.tls.ca.file': path(
+    '',
+    'A file with the CA certificates that verify the certificates of other nodes. It can contain several CAs, for example during a CA rotation.',
+  ),
   'peer.tls.crl.file': path(
     '',
     "A PEM file with certificate revocation lists for node certificates, one list from each CA in peer.tls.ca.file. If a CA's list is missing or expired, all certificates from that CA are rejected.",

@@ -25,7 +25,12 @@ export const processSettings = {
     600_000,
     'The initial delay before a crashed process of this node is restarted. The delay doubles each time the process crashes again soon after starting.',
   ),
-  'process.restart.milliseconds.max': integer(10_000, 10, 3_600_000, 'The maximum delay before a crashed process of this node is restarted.'),
+  'process.restart.milliseconds.max': integer(
+    10_000,
+    10,
+    3_600_000,
+    'The maximum delay before a crashed process of this node is restarted.',
+  ),
   'process.report.milliseconds': integer(
     200,
     10,

@@ -10,21 +10,36 @@ export const publishingSettings = {
     1 * MiB,
     'The size at which a batch of published messages is sent to its shard.',
   ),
-  'publish.batches.inflight.max': integer(3, 1, 1024, 'The maximum number of batches of published messages in flight to one shard.'),
+  'publish.batches.inflight.max': integer(
+    3,
+    1,
+    1024,
+    'The maximum number of batches of published messages in flight to one shard.',
+  ),
   'publish.large.inflight.bytes': bytes(
     4 * MiB,
     0,
     1 * GiB,
     'While no small messages are being published, large messages can exceed publish.batches.inflight.max until this many bytes are in flight to one shard. 0 always enforces the batch limit.',
   ),
-  'publish.window.bytes': bytes(16 * MiB, 1 * MiB, 1 * GiB, 'The amount of published data that can wait for one shard before publishers to that shard are paused.'),
+  'publish.window.bytes': bytes(
+    16 * MiB,
+    1 * MiB,
+    1 * GiB,
+    'The amount of published data that can wait for one shard before publishers to that shard are paused.',
+  ),
   'publish.deadline.milliseconds': integer(
     15_000,
     500,
     600_000,
     'A published message that has not reached a quorum of replicas within this time is nacked. The message may still have been stored.',
   ),
-  'publish.resend.milliseconds': integer(1000, 50, 60_000, 'How long a node waits for a shard to respond to a batch of published messages before it resends the batch.'),
+  'publish.resend.milliseconds': integer(
+    1000,
+    50,
+    60_000,
+    'How long a node waits for a shard to respond to a batch of published messages before it resends the batch.',
+  ),
   'broadcast.wait.milliseconds': integer(
     500,
     0,
@@ -37,7 +52,12 @@ export const publishingSettings = {
     1_000_000,
     'The maximum number of messages waiting for publish/subscribe subscribers, per process and virtual host. Above the limit, transient (QoS 0) messages are dropped, and STOMP and Redis subscribers are disconnected.',
   ),
-  'retained.messages.max': integer(100_000, 1, 1_000_000, 'The maximum number of topics with a retained message per virtual host.'),
+  'retained.messages.max': integer(
+    100_000,
+    1,
+    1_000_000,
+    'The maximum number of topics with a retained message per virtual host.',
+  ),
   'takeover.milliseconds': integer(
     2_000,
     10,
@@ -56,7 +76,12 @@ export const publishingSettings = {
     1 * GiB,
     'Under load, the node reads and delivers messages larger than this in chunks of this size.',
   ),
-  'large.rest.milliseconds': integer(3, 0, 1000, 'The pause between chunks when the node delivers a large message under load (see large.bytes.at.once). 0 disables the pause.'),
+  'large.rest.milliseconds': integer(
+    3,
+    0,
+    1000,
+    'The pause between chunks when the node delivers a large message under load (see large.bytes.at.once). 0 disables the pause.',
+  ),
   'large.part.rest.milliseconds.max': integer(
     50,
     0,

@@ -10,21 +10,36 @@ export const questionSettings = {
     600_000,
     'The timeout for requests to other nodes, such as requests to list their connections, channels and consumers.',
   ),
-  'question.answer.bytes.max': bytes(4 * MiB, 64 * KiB, 64 * MiB, 'The maximum size of a response to a request between nodes.'),
+  'question.answer.bytes.max': bytes(
+    4 * MiB,
+    64 * KiB,
+    64 * MiB,
+    'The maximum size of a response to a request between nodes.',
+  ),
   'question.piece.bytes': bytes(
     64 * KiB,
     4 * KiB,
     1 * MiB,
     'The chunk size in which a node sends a response to another node. Also the maximum size of a request between nodes.',
   ),
-  'question.waiting.max': integer(256, 16, 1_000_000, 'The maximum number of requests from one other node that this node handles concurrently.'),
+  'question.waiting.max': integer(
+    256,
+    16,
+    1_000_000,
+    'The maximum number of requests from one other node that this node handles concurrently.',
+  ),
   'question.kept.bytes.max': bytes(
     32 * MiB,
     1 * MiB,
     1024 * MiB,
     'The maximum total size of the responses that this node buffers until other nodes have received them.',
   ),
-  'question.retry.milliseconds': integer(500, 10, 60_000, 'How long a node waits before it resends a request to another node that may have been lost.'),
+  'question.retry.milliseconds': integer(
+    500,
+    10,
+    60_000,
+    'How long a node waits before it resends a request to another node that may have been lost.',
+  ),
 } as const satisfies Table;
 
 export const questionLimits = (settings: Values<typeof questionSettings>): ClusterLimits['questions'] => ({

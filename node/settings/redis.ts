@@ -24,7 +24,12 @@ export const redisSettings = {
     'If on, a Redis client that presents a certificate and does not send AUTH logs in as the user named in the certificate (see tls.login.name).',
   ),
   'redis.connections.max': integer(20_000, 1, 1_000_000, 'The maximum number of Redis connections to this node.'),
-  'redis.waiting.max': integer(10_000, 1, 1_000_000, 'The maximum number of Redis clients per process that can wait in a blocking command such as BRPOP.'),
+  'redis.waiting.max': integer(
+    10_000,
+    1,
+    1_000_000,
+    'The maximum number of Redis clients per process that can wait in a blocking command such as BRPOP.',
+  ),
   'redis.worker.timeout.milliseconds': integer(
     1_800_000,
     0,
@@ -55,10 +60,20 @@ export const redisSettings = {
     1_000_000,
     'The maximum total number of keys that the Redis clients of a process watch or block on. Above the limit, each client can still use eight keys.',
   ),
-  'redis.reply.elements.max': integer(1_000_000, 1, 2_000_000, 'The maximum number of elements in the reply to one Redis command or transaction.'),
+  'redis.reply.elements.max': integer(
+    1_000_000,
+    1,
+    2_000_000,
+    'The maximum number of elements in the reply to one Redis command or transaction.',
+  ),
   'redis.groups.max': integer(1_000, 1, 1_000, 'The maximum number of Redis consumer groups per stream.'),
   'redis.consumers.max': integer(10_000, 1, 10_000, 'The maximum number of consumers per Redis consumer group.'),
-  'redis.pending.max': integer(1_000_000, 1, 2_000_000, 'The maximum number of pending entries per Redis consumer group.'),
+  'redis.pending.max': integer(
+    1_000_000,
+    1,
+    2_000_000,
+    'The maximum number of pending entries per Redis consumer group.',
+  ),
   'redis.pending.reply.max': integer(
     10_000,
     1,
@@ -108,7 +123,12 @@ export const redisSettings = {
     100_000,
     'The maximum number of Redis commands between MULTI and EXEC; a command counts once per key, and INFO, CONFIG, COMMAND and CLIENT count as 256 each. Also the maximum number of keys in DEL or EXISTS.',
   ),
-  'redis.transaction.bytes.max': bytes(64 * MiB, 16 * KiB, 256 * MiB, 'The maximum total size of the Redis commands between MULTI and EXEC.'),
+  'redis.transaction.bytes.max': bytes(
+    64 * MiB,
+    16 * KiB,
+    256 * MiB,
+    'The maximum total size of the Redis commands between MULTI and EXEC.',
+  ),
   'redis.pipeline.commands.max': integer(
     1_024,
     1,

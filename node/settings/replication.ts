@@ -30,7 +30,12 @@ export const replicationSettings = {
     7,
     'The maximum number of nodes that vote on changes to the cluster metadata (queues, users and membership). Voters are spread across as many zones as possible, and the other nodes replicate the metadata without voting.',
   ),
-  'tick.milliseconds': integer(50, 5, 1000, 'The length of a Raft tick, the time unit for election.ticks, heartbeat.ticks and hint.delay.ticks.'),
+  'tick.milliseconds': integer(
+    50,
+    5,
+    1000,
+    'The length of a Raft tick, the time unit for election.ticks, heartbeat.ticks and hint.delay.ticks.',
+  ),
   'election.ticks': integer(
     12,
     4,
@@ -44,7 +49,12 @@ export const replicationSettings = {
     100,
     'When the connection to a Raft leader breaks, one follower starts an election immediately. The next follower waits this many ticks before it starts one.',
   ),
-  'raft.append.bytes.max': bytes(1 * MiB, 64 * KiB, 16 * MiB, 'The maximum total size of the log entries in one Raft message to a follower.'),
+  'raft.append.bytes.max': bytes(
+    1 * MiB,
+    64 * KiB,
+    16 * MiB,
+    'The maximum total size of the log entries in one Raft message to a follower.',
+  ),
   'raft.inflight.bytes.max': bytes(
     16 * MiB,
     64 * KiB,
@@ -63,16 +73,36 @@ export const replicationSettings = {
     1 * GiB,
     'The maximum total size of the log entries that a leader has appended but not yet replicated to a quorum, per Raft group.',
   ),
-  'apply.turn.bytes': bytes(4 * MiB, 64 * KiB, 256 * MiB, 'The maximum total size of the Raft log entries that are applied in one event loop iteration.'),
+  'apply.turn.bytes': bytes(
+    4 * MiB,
+    64 * KiB,
+    256 * MiB,
+    'The maximum total size of the Raft log entries that are applied in one event loop iteration.',
+  ),
   'work.pause.milliseconds': integer(
     5,
     0,
     1000,
     'The pause between batches when a node requeues, expires or deletes a large number of messages. The node serves clients during the pause.',
   ),
-  'snapshot.chunk.bytes': bytes(256 * KiB, 4 * KiB, 1 * MiB, 'The size of the chunks in which a Raft snapshot is sent to a follower.'),
-  'catchup.bytes.per.second': bytes(32 * MiB, 64 * KiB, 16 * GiB, 'The rate at which existing data is copied to a new replica, in addition to the new writes that the replica receives.'),
-  'snapshot.every.bytes': bytes(64 * MiB, 64 * KiB, 16 * GiB, 'A Raft group takes a snapshot each time its log has grown by this many bytes.'),
+  'snapshot.chunk.bytes': bytes(
+    256 * KiB,
+    4 * KiB,
+    1 * MiB,
+    'The size of the chunks in which a Raft snapshot is sent to a follower.',
+  ),
+  'catchup.bytes.per.second': bytes(
+    32 * MiB,
+    64 * KiB,
+    16 * GiB,
+    'The rate at which existing data is copied to a new replica, in addition to the new writes that the replica receives.',
+  ),
+  'snapshot.every.bytes': bytes(
+    64 * MiB,
+    64 * KiB,
+    16 * GiB,
+    'A Raft group takes a snapshot each time its log has grown by this many bytes.',
+  ),
   'snapshot.every.entries': integer(
     50_000,
     100,

@@ -11,7 +11,12 @@ export const statisticsSettings = {
     'If on, /metrics on the Prometheus ports includes series for each queue and exchange, like /metrics/per-object.',
   ),
   'prometheus.port': common(
-    integer(0, 0, 65535, 'The port that serves all Prometheus metrics without authentication (RabbitMQ uses 15692). 0 disables the port.'),
+    integer(
+      0,
+      0,
+      65535,
+      'The port that serves all Prometheus metrics without authentication (RabbitMQ uses 15692). 0 disables the port.',
+    ),
   ),
   'prometheus.tls.port': integer(
     0,
@@ -19,9 +24,24 @@ export const statisticsSettings = {
     65535,
     'The port that serves all Prometheus metrics over HTTPS without authentication (RabbitMQ uses 15691). 0 disables the port.',
   ),
-  'statistics.interval.milliseconds': integer(5_000, 100, 60_000, 'The interval at which the node samples its statistics.'),
-  'statistics.snapshot.milliseconds': integer(1_000, 10, 60_000, 'How long a snapshot of the statistics is cached and shared between all clients that request it.'),
-  'statistics.histories.max': integer(1_000, 0, 1_000_000, 'The maximum number of queues for which the last ten minutes of statistics are kept for charts.'),
+  'statistics.interval.milliseconds': integer(
+    5_000,
+    100,
+    60_000,
+    'The interval at which the node samples its statistics.',
+  ),
+  'statistics.snapshot.milliseconds': integer(
+    1_000,
+    10,
+    60_000,
+    'How long a snapshot of the statistics is cached and shared between all clients that request it.',
+  ),
+  'statistics.histories.max': integer(
+    1_000,
+    0,
+    1_000_000,
+    'The maximum number of queues for which the last ten minutes of statistics are kept for charts.',
+  ),
   'statistics.topic.histories.max': integer(
     2_000,
     0,

@@ -6,7 +6,12 @@ export const stompSettings = {
   'stomp.host': hosts('The addresses to listen on for STOMP clients. Defaults to amqp.host.'),
   'stomp.port': integer(0, 0, 65535, 'The port for STOMP clients without TLS, usually 61613. 0 disables the port.'),
   'stomp.tls.host': hosts('The addresses to listen on for STOMP clients that use TLS. Defaults to stomp.host.'),
-  'stomp.tls.port': integer(0, 0, 65535, 'The port for STOMP clients that use TLS, usually 61614. 0 disables the port.'),
+  'stomp.tls.port': integer(
+    0,
+    0,
+    65535,
+    'The port for STOMP clients that use TLS, usually 61614. 0 disables the port.',
+  ),
   'stomp.vhost': text(
     '',
     /^[^\0]{0,255}$/,
@@ -61,7 +66,12 @@ export const stompSettings = {
     ['on', 'off'],
     'If on, a STOMP NACK without a requeue header returns the message to its queue. If off, the message is dead-lettered, as in ActiveMQ.',
   ),
-  'stomp.subscriptions.max': integer(1_000, 1, 10_000, 'The maximum total number of subscriptions and temporary queues per STOMP connection.'),
+  'stomp.subscriptions.max': integer(
+    1_000,
+    1,
+    10_000,
+    'The maximum total number of subscriptions and temporary queues per STOMP connection.',
+  ),
   'stomp.overlap.max': integer(
     32,
     1,
@@ -69,8 +79,18 @@ export const stompSettings = {
     'The maximum number of subscriptions to the same topic, or to overlapping wildcard patterns, that one STOMP connection can have without a backing queue. Each further subscription gets its own queue.',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'The maximum number of destinations in one STOMP frame.'),
-  'stomp.browse.messages.max': integer(1_000, 1, 1_000, 'The maximum number of messages that a STOMP subscription with browser:true receives.'),
-  'stomp.browsers.max': integer(4, 1, 1_000, 'The maximum number of STOMP subscriptions with browser:true that a process serves concurrently. Further subscriptions wait.'),
+  'stomp.browse.messages.max': integer(
+    1_000,
+    1,
+    1_000,
+    'The maximum number of messages that a STOMP subscription with browser:true receives.',
+  ),
+  'stomp.browsers.max': integer(
+    4,
+    1,
+    1_000,
+    'The maximum number of STOMP subscriptions with browser:true that a process serves concurrently. Further subscriptions wait.',
+  ),
   'stomp.headers.max': integer(1_000, 32, 10_000, 'The maximum number of headers in a frame from a STOMP client.'),
   'stomp.headers.bytes.max': bytes(
     64 * KiB,
@@ -78,7 +98,12 @@ export const stompSettings = {
     64 * KiB,
     'The maximum total size of the headers in one STOMP frame. With OAuth 2 enabled, the limit for CONNECT frames is at least twice oauth.token.bytes.max.',
   ),
-  'stomp.body.bytes.max': bytes(16 * MiB, 1 * KiB, 512 * MiB, 'The maximum size of the body of a frame from a STOMP client.'),
+  'stomp.body.bytes.max': bytes(
+    16 * MiB,
+    1 * KiB,
+    512 * MiB,
+    'The maximum size of the body of a frame from a STOMP client.',
+  ),
   'stomp.transactions.bytes.max': bytes(
     64 * MiB,
     16 * KiB,

@@ -37,8 +37,18 @@ export const storageSettings = {
     100,
     'The percentage of time that background work (copying, compaction, repair and re-encryption) may use while the node is receiving messages. Copying and compaction use more when they fall behind.',
   ),
-  'background.rest.milliseconds': integer(100, 1, 1000, 'The maximum time that background work, such as compaction, pauses after processing about 1 MiB of data.'),
-  'log.file.bytes': bytes(32 * MiB, 1 * MiB, 1 * GiB, 'The size at which the node closes a Raft log file and starts a new file.'),
+  'background.rest.milliseconds': integer(
+    100,
+    1,
+    1000,
+    'The maximum time that background work, such as compaction, pauses after processing about 1 MiB of data.',
+  ),
+  'log.file.bytes': bytes(
+    32 * MiB,
+    1 * MiB,
+    1 * GiB,
+    'The size at which the node closes a Raft log file and starts a new file.',
+  ),
   'log.reused.files': integer(
     2,
     0,
@@ -46,7 +56,12 @@ export const storageSettings = {
     'The number of obsolete Raft log files that the node keeps for reuse, because overwriting a file is faster than writing a new one. 0 disables reuse.',
   ),
   'log.cache.bytes': bytes(64 * MiB, 0, 64 * GiB, 'The size of the in-memory cache for recent messages.'),
-  'log.kept.bytes': bytes(16 * MiB, 0, 64 * GiB, 'The amount of log that each Raft group retains after a snapshot, so that a lagging follower can catch up without the snapshot.'),
+  'log.kept.bytes': bytes(
+    16 * MiB,
+    0,
+    64 * GiB,
+    'The amount of log that each Raft group retains after a snapshot, so that a lagging follower can catch up without the snapshot.',
+  ),
   'log.pressure.bytes': bytes(
     256 * MiB,
     4 * MiB,

@@ -4,7 +4,12 @@ import type { ClusterLimits } from '../../cluster/index.ts';
 import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const streamSettings = {
-  'streams.cache.bytes': bytes(64 * MiB, 0, 64 * GiB, 'The size of the in-memory cache for recent stream records. The memory is used only if streams exist.'),
+  'streams.cache.bytes': bytes(
+    64 * MiB,
+    0,
+    64 * GiB,
+    'The size of the in-memory cache for recent stream records. The memory is used only if streams exist.',
+  ),
   'streams.log.bytes': bytes(
     1 * GiB,
     16 * MiB,
@@ -17,7 +22,12 @@ export const streamSettings = {
     64,
     'The minimum number of Raft groups per process that accept new streams. The groups are created only once streams exist.',
   ),
-  'streams.group.bytes.max': bytes(64 * GiB, 1 * MiB, 1024 * GiB, 'A Raft group that stores this much stream data is assigned no new streams.'),
+  'streams.group.bytes.max': bytes(
+    64 * GiB,
+    1 * MiB,
+    1024 * GiB,
+    'A Raft group that stores this much stream data is assigned no new streams.',
+  ),
   'streams.group.rate.max': bytes(
     16 * MiB,
     1 * KiB,
@@ -72,7 +82,12 @@ export const streamSettings = {
     1024 * GiB,
     'Stream segments do not hard-link log files when free disk space is below this value, because copying the records out of those files later needs space.',
   ),
-  'streams.reads.max': integer(2, 1, 64, 'The maximum number of concurrent reads from stream segments. Each read occupies one file I/O thread.'),
+  'streams.reads.max': integer(
+    2,
+    1,
+    64,
+    'The maximum number of concurrent reads from stream segments. Each read occupies one file I/O thread.',
+  ),
   'streams.reads.spare.bytes': bytes(
     80 * MiB,
     0,
@@ -109,7 +124,12 @@ export const streamSettings = {
     3_600_000,
     'The timeout for looking up a stream offset by timestamp. A lookup that times out returns an error, and the client retries.',
   ),
-  'streams.searches.max': integer(4, 1, 1_024, 'The maximum number of partitions in which one connection can look up offsets by timestamp concurrently.'),
+  'streams.searches.max': integer(
+    4,
+    1,
+    1_024,
+    'The maximum number of partitions in which one connection can look up offsets by timestamp concurrently.',
+  ),
   'streams.index.percent': integer(
     5,
     1,

@@ -18,7 +18,12 @@ export const tlsSettings = {
       "A file with the node's TLS certificate and any intermediate certificates. Required if a TLS port, such as amqp.tls.port or http.tls.port, is enabled.",
     ),
   ),
-  'tls.key.file': common(path('', 'A file with the private key for the certificate in tls.certificate.file. Required if a TLS port is enabled.')),
+  'tls.key.file': common(
+    path(
+      '',
+      'A file with the private key for the certificate in tls.certificate.file. Required if a TLS port is enabled.',
+    ),
+  ),
   'tls.key.password': secret(
     '',
     /^[^\0]{0,1024}$/,

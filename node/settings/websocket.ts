@@ -6,7 +6,10 @@ const protocols = (value: string[], doc: string) =>
   list(value, 8, /^(mqtt|stomp)$/, 'mqtt, stomp, both (separated by a comma), or empty', doc);
 
 export const webSocketSettings = {
-  'websocket.http.protocols': protocols([], 'The protocols that http.port and http.tls.port serve over WebSocket, at the paths /ws and /mqtt.'),
+  'websocket.http.protocols': protocols(
+    [],
+    'The protocols that http.port and http.tls.port serve over WebSocket, at the paths /ws and /mqtt.',
+  ),
   'websocket.host': hosts('The addresses to listen on for websocket.port. Defaults to amqp.host.'),
   'websocket.port': integer(0, 0, 65535, 'A dedicated port for WebSocket clients, usually 15675. 0 disables the port.'),
   'websocket.tls.host': hosts('The addresses to listen on for websocket.tls.port. Defaults to websocket.host.'),
@@ -16,13 +19,26 @@ export const webSocketSettings = {
     65535,
     'A dedicated port for WebSocket clients that use TLS, usually 15676; 0 disables the port. Unlike http.tls.port, this port requests client certificates.',
   ),
-  'websocket.protocols': protocols(['mqtt', 'stomp'], 'The protocols that websocket.port and websocket.tls.port serve.'),
+  'websocket.protocols': protocols(
+    ['mqtt', 'stomp'],
+    'The protocols that websocket.port and websocket.tls.port serve.',
+  ),
   'websocket.stomp.host': hosts('The addresses to listen on for websocket.stomp.port. Defaults to amqp.host.'),
-  'websocket.stomp.port': integer(0, 0, 65535, 'A dedicated port for STOMP over WebSocket, usually 15674. 0 disables the port.'),
+  'websocket.stomp.port': integer(
+    0,
+    0,
+    65535,
+    'A dedicated port for STOMP over WebSocket, usually 15674. 0 disables the port.',
+  ),
   'websocket.stomp.tls.host': hosts(
     'The addresses to listen on for websocket.stomp.tls.port. Defaults to websocket.stomp.host.',
   ),
-  'websocket.stomp.tls.port': integer(0, 0, 65535, 'A dedicated port for STOMP over WebSocket with TLS, usually 15673. 0 disables the port.'),
+  'websocket.stomp.tls.port': integer(
+    0,
+    0,
+    65535,
+    'A dedicated port for STOMP over WebSocket with TLS, usually 15673. 0 disables the port.',
+  ),
   'websocket.origins': list(
     [],
     256,

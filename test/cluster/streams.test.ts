@@ -214,8 +214,7 @@ describe('a replica that lacks records', () => {
     await within(() => cluster.node(node).cluster.isReady, 'the node is back');
     expect(await readAll(node, stream)).toEqual(bodies(0, 300));
     await within(() => before.every((name) => numbers(node).includes(name)), 'the segments are back');
-    const copies = () =>
-      cluster.node(node).logs.filter(({ event }) => event.startsWith('stream records were copied'));
+    const copies = () => cluster.node(node).logs.filter(({ event }) => event.startsWith('stream records were copied'));
     await within(() => copies().length === 2, 'both were copied');
     expect(cluster.node(node).logs.filter(({ event }) => event.includes('rebuil'))).toEqual([]);
   }, 60_000);
@@ -229,10 +228,7 @@ describe('a replica that lacks records', () => {
     const { disk } = cluster.node(node);
     for (const { path } of disk.paths()) if (path.startsWith('streams/')) disk.put(path, null);
     await cluster.restart(node);
-    await within(
-      () => cluster.node(node).logs.some(({ event }) => event === 'a replica was rebuilt'),
-      'the rebuild',
-    );
+    await within(() => cluster.node(node).logs.some(({ event }) => event === 'a replica was rebuilt'), 'the rebuild');
     await publish(2, stream, 100, 120);
     for (const row of cluster.nodes) expect(await readAll(row.node, stream)).toEqual(bodies(0, 120));
   }, 60_000);

@@ -151,7 +151,12 @@ function checkEvents(events: readonly HistoryEvent[], drained: boolean, report: 
     if (event.kind !== 'left' || !drained || event.messages === null) continue;
     const { queue, node, messages } = event;
     if (messages > 0)
-      report('leftover', place, queue, `still has ${countOf(messages, 'message')} after the drain, according to node ${node}`);
+      report(
+        'leftover',
+        place,
+        queue,
+        `still has ${countOf(messages, 'message')} after the drain, according to node ${node}`,
+      );
     const other = left.get(queue);
     if (other === undefined) left.set(queue, { node, messages });
     else if (other.messages !== messages)

@@ -84,6 +84,11 @@ function checkHolders({ id }: Message, copies: readonly Copy[], lifetimes: Lifet
         `was delivered from ${delivery.queue} after it had been acked in ${before.queue}`,
       );
     else if (settlement === null && delivery.place < channel.end)
-      report('two holders', delivery.place, id, `was delivered from ${delivery.queue} while it was unacked on channel ${before.channel}`);
+      report(
+        'two holders',
+        delivery.place,
+        id,
+        `was delivered from ${delivery.queue} while it was unacked on channel ${before.channel}`,
+      );
   }
 }

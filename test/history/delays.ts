@@ -22,12 +22,7 @@ export function checkDelays(events: readonly HistoryEvent[], { messages }: Gathe
       for (const [i, { place }] of deliveries.entries()) {
         const after = passed(published, place);
         if (isEarly(after, delay))
-          report(
-            'early',
-            place,
-            id,
-            `was delivered ${after} ms after it was published with a delay of ${delay} ms`,
-          );
+          report('early', place, id, `was delivered ${after} ms after it was published with a delay of ${delay} ms`);
         const before = deliveries[i - 1];
         const isReturned = before?.settlement === 'requeue' || before?.settlement === 'reject';
         // If the message was sent twice, the queue may have it twice.

@@ -265,6 +265,11 @@ export function checkPurges({ messages }: Gathered, lifetimes: Lifetimes, end: n
     const reported = purges.reduce((sum, purge) => sum + purge.messages!, 0);
     const missing = removed.get(name) ?? 0;
     if (missing > reported)
-      report('purge', end, name, `reported ${countOf(reported, 'purged message')}, but ${countOf(missing, 'message')} disappeared`);
+      report(
+        'purge',
+        end,
+        name,
+        `reported ${countOf(reported, 'purged message')}, but ${countOf(missing, 'message')} disappeared`,
+      );
   }
 }

@@ -18,7 +18,12 @@ function checkLease({ message, queue, deliveries }: Copy, lease: SeenDelivery, r
   if (receives === null) return;
   const twin = deliveries.find((other) => other !== lease && other.receives === receives && other.place > place);
   if (twin !== undefined)
-    report('two holders', twin.place, message.id, `was delivered from ${queue} to two clients with the same receive count (${receives})`);
+    report(
+      'two holders',
+      twin.place,
+      message.id,
+      `was delivered from ${queue} to two clients with the same receive count (${receives})`,
+    );
   for (const { place: asked, change, answer, answered } of changes) {
     if (answer !== 'done') continue;
     const later = deliveries.find(

@@ -120,7 +120,9 @@ describe('a node', () => {
       .toMatchObject([{ protocol: 'Web MQTT 3.1.1', user: 'CN=device', peer_host: '192.0.2.7', ssl: true }]);
     expect(await loginAt(url(), {}, proxied)).toBe('Not authorized');
     const stranger = { cert: file('stranger.pem'), key: file('stranger.key') };
-    expect(await refusalAt(`wss://localhost:${ownTls}/ws`, 'mqtt', stranger)).toMatch(/^403 .*certificate was rejected/);
+    expect(await refusalAt(`wss://localhost:${ownTls}/ws`, 'mqtt', stranger)).toMatch(
+      /^403 .*certificate was rejected/,
+    );
   });
 
   it('lets pages of elsewhere in only with a password of a user who is not local', async () => {
@@ -137,7 +139,9 @@ describe('a node', () => {
       expect(await loginAt(url(), user, other)).toBe('Bad username or password');
     expect(await loginAt(`wss://localhost:${ownTls}/ws`, certified, other)).toBe('Not authorized');
     for (const origin of [http(), 'https://app.example']) expect(await loginAt(url(), {}, { origin })).toBe('in');
-    expect(cluster().output(100)).toContain("'https://other.example' is not allowed to log in as this user: add it to websocket");
+    expect(cluster().output(100)).toContain(
+      "'https://other.example' is not allowed to log in as this user: add it to websocket",
+    );
   });
 
   it('closes a connection for text, and for a message that is too large before or after the login', async () => {

@@ -67,7 +67,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { code, out } = await migrate(...shortTimeout, '--skip-unsupported').ended;
     for (const name of [...names, 'letters']) context.expect([name, await countThere(name)]).toEqual([name, 5]);
     for (const name of names)
-      context.expect(out).toMatch(new RegExp(`not migrated: '${name}'.* it is ${name} on Warren, unlike on the source broker`));
+      context
+        .expect(out)
+        .toMatch(new RegExp(`not migrated: '${name}'.* it is ${name} on Warren, unlike on the source broker`));
     context.expect(code).toBe(1);
 
     for (const name of names) await channel.deleteQueue(name);
@@ -107,7 +109,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await askApi(http, 'PUT', 'vhosts/alternate', {});
     await put(http, 'own', 5, { 'max-length': 9 });
     await fill('wait', { deadLetterExchange: 'dead' }, numbers(3));
-    const out = context.expect.stringMatching(/'wait'.*exchange 'dead'.*alternate-exchange is not set on Warren.*'own'/);
+    const out = context.expect.stringMatching(
+      /'wait'.*exchange 'dead'.*alternate-exchange is not set on Warren.*'own'/,
+    );
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     context.expect(await countThere('wait')).toBe(3);
   });

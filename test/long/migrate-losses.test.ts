@@ -322,7 +322,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(async () => ![0, 4_000].includes(await countThere('jobs')), 60_000);
     await channel.prefetch(1);
     await channel.consume('jobs', () => {});
-    const out = context.expect.stringMatching(/not migrated: 'jobs'.*: 3,\d{3} messages: the queue has consumers on the source broker/);
+    const out = context.expect.stringMatching(
+      /not migrated: 'jobs'.*: 3,\d{3} messages: the queue has consumers on the source broker/,
+    );
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
@@ -569,7 +571,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const command = startMigrate(there, here, ['--vhost', 'warned', '--statistics-age', '600']);
     context.onTestFinished(() => void command.kill('SIGKILL'));
     await until(() => command.out().includes('messages moved'), 60_000);
-    await context.expect.poll(command.errors).toMatch(/'spread' in 'warned' routes most keys to different queues in Warren/);
+    await context.expect
+      .poll(command.errors)
+      .toMatch(/'spread' in 'warned' routes most keys to different queues in Warren/);
     await context.expect.poll(command.errors).toMatch(/'warned': differs on Warren in default_queue_type/);
   });
 

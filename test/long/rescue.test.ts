@@ -430,7 +430,9 @@ test('a backup is not whole if it takes an older copy because the latest one is 
   const way = await startHttpProxy(latest.http, (url) => (url.includes('/cuts') ? { status: 400 } : 'pass'));
   expect(await warren(stale, `backup ${newFolder()} --survivors ${way.http}`)).toMatchObject({
     code: 1,
-    errors: expect.stringMatching(/stream 'events' may be missing its latest changes, because .* did not provide its replica/),
+    errors: expect.stringMatching(
+      /stream 'events' may be missing its latest changes, because .* did not provide its replica/,
+    ),
   });
 });
 
@@ -469,7 +471,8 @@ test('a backup names what an earlier backup has beyond the survivor', async () =
     const { code, errors } = await warren(stale, line);
     expect(code).toBe(1);
     expect(errors).toContain(`stream 'events' ends before offset 1, but in backup ${id} it ends before offset 2`);
-    for (const what of ["stream 'young'", "queue 'orders'"]) expect(errors).toContain(`only backup ${id} contains ${what}`);
+    for (const what of ["stream 'young'", "queue 'orders'"])
+      expect(errors).toContain(`only backup ${id} contains ${what}`);
   }
 });
 

@@ -338,7 +338,9 @@ test('a full restore names an empty topic with other settings, and leaves no run
   const [folder, fresh] = [newFolder(), await startOwn()];
   await succeed(site, `backup ${folder}`);
   await askApi(fresh.http, 'PUT', 'topics/%2F/events', { partitions: 1 });
-  expect((await warren(fresh, `restore ${folder}`)).errors).toContain("topic 'events' already exists with settings that differ");
+  expect((await warren(fresh, `restore ${folder}`)).errors).toContain(
+    "topic 'events' already exists with settings that differ",
+  );
   expect((await askApi(fresh.http, 'GET', 'restore/run')).value).toEqual({ running: null });
 });
 

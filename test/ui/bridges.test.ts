@@ -124,7 +124,9 @@ it('a shovel that is held up says so in the command, the findings and the metric
     .poll(() => ask('POST', 'exchanges/%2F/amq.fanout/publish', { routing_key: 'k', payload: '', properties: {} }))
     .toEqual({ routed: true });
   await expect.poll(kinds).toEqual(['shovel-held-up']);
-  expect(await shovels(add)).toContain("but is not moving messages: exchange 'amq.direct' cannot route the next message");
+  expect(await shovels(add)).toContain(
+    "but is not moving messages: exchange 'amq.direct' cannot route the next message",
+  );
   expect(await shovels('show copy')).toMatch(/^copy +exchange amq.fanout +exchange amq.direct +blocked +1 +0$/m);
   const metrics = await (
     await fetch(`${http()}/metrics`, { headers: { authorization: `Basic ${btoa('guest:guest')}` } })

@@ -18,7 +18,9 @@ export function openStore(location: string, options: StoreOptions): ObjectStore 
     location,
     async put(name, pieces, sha256) {
       if (bytesOf(pieces) > objectBytesMax)
-        throw new StoreError(`cannot write ${name} in ${location}: the object exceeds the maximum size of ${objectBytesMax} bytes`);
+        throw new StoreError(
+          `cannot write ${name} in ${location}: the object exceeds the maximum size of ${objectBytesMax} bytes`,
+        );
       return store.put(admit(name), pieces, sha256);
     },
     get: async (name, range) => store.get(admit(name), range),

@@ -81,7 +81,9 @@ export async function createS3Client(location: string, bucket: string, options: 
         const { code = '', message } = error as NodeJS.ErrnoException;
         reason = message || code;
         if (/CERT|UNABLE_TO_VERIFY/.test(code))
-          throw new StoreError(`${failure(reason)}. Check the endpoint, or add its certificate authority to NODE_EXTRA_CA_CERTS`);
+          throw new StoreError(
+            `${failure(reason)}. Check the endpoint, or add its certificate authority to NODE_EXTRA_CA_CERTS`,
+          );
         if (isProxyRejection(error as Error))
           throw new StoreError(
             `${failure(reason)}. Check the login and rules of ${network}, or add the host to NO_PROXY`,

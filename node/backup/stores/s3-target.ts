@@ -18,7 +18,9 @@ export function readAddress(location: string): { bucket: string; prefix: string 
   const folders = rest.filter((folder) => folder !== '');
   // No message repeats an invalid address, which may have a password.
   if (!/^[a-z0-9][\w.-]*$/i.test(bucket) || !folders.every(isPlainPath))
-    throw new StoreError("the s3:// address is invalid. Use the form s3://BUCKET/PREFIX, without credentials, '.' or '..'");
+    throw new StoreError(
+      "the s3:// address is invalid. Use the form s3://BUCKET/PREFIX, without credentials, '.' or '..'",
+    );
   return { bucket, prefix: folders.map((folder) => `${folder}/`).join('') };
 }
 
@@ -50,7 +52,9 @@ export const isRegion = (text: string): boolean => /^[\w-]{1,64}$/.test(text);
 function serverUrl(endpoint: string): URL {
   if (/^https?:\/\/[^/@?#][^@?#]*$/i.test(endpoint) && URL.canParse(endpoint))
     return new URL(endpoint.replace(/\/+$/, ''));
-  throw new StoreError('the S3 endpoint is invalid. Use the form https://HOST:PORT or http://HOST:PORT, without credentials');
+  throw new StoreError(
+    'the S3 endpoint is invalid. Use the form https://HOST:PORT or http://HOST:PORT, without credentials',
+  );
 }
 
 function virtualHostedUrl({ protocol, host, hostname, pathname }: URL, bucket: string): URL {

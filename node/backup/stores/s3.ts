@@ -64,7 +64,9 @@ export function openBucket(location: string, options: StoreOptions): ObjectStore
         if (page.next === null) return objects;
         next = page.next;
       }
-      throw new StoreError(`the listing of ${folder} in ${location} never ends. Check that the server supports ListObjectsV2`);
+      throw new StoreError(
+        `the listing of ${folder} in ${location} never ends. Check that the server supports ListObjectsV2`,
+      );
     },
     // Deleting the versions too would defeat the purpose of versioning, so the bucket's lifecycle rules decide about them.
     async delete(name) {

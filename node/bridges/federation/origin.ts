@@ -47,7 +47,10 @@ export function refuseSelf(run: BareRun, connection: Connection, link: Link): bo
   const { type, local, remote, vhost } = link;
   if (connection.clusterId !== run.node.broker.clusterId || connection.address.vhost !== vhost || remote !== local)
     return false;
-  connection.fail(`points back to the federated ${type} '${local}' itself`, `specify a different virtual host or ${type} in the upstream`);
+  connection.fail(
+    `points back to the federated ${type} '${local}' itself`,
+    `specify a different virtual host or ${type} in the upstream`,
+  );
   return true;
 }
 

@@ -47,7 +47,9 @@ export class Guard {
   refusal(place: Place): string | null {
     const refusal = this.#judgeHost(place, this.#nodeHosts(place.port));
     if (refusal === null) return null;
-    const way = refusal.isAllowable ? `add ${placeText(place)} to that setting on every node` : 'use a different address';
+    const way = refusal.isAllowable
+      ? `add ${placeText(place)} to that setting on every node`
+      : 'use a different address';
     return `${refusal.reason}: ${way}`;
   }
 
@@ -87,7 +89,8 @@ export class Guard {
   async #resolve(name: string): Promise<readonly string[]> {
     const { addresses, code } = await this.#resolver.resolve(name);
     if (addresses.length > 0) return addresses;
-    const reason = code === 'ENOTFOUND' ? `the host name ${name} was not found` : `the DNS lookup of ${name} failed (${code})`;
+    const reason =
+      code === 'ENOTFOUND' ? `the host name ${name} was not found` : `the DNS lookup of ${name} failed (${code})`;
     throw new DialFailure('unreached', reason);
   }
 

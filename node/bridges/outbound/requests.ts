@@ -168,7 +168,9 @@ class Call implements Dispatcher.DispatchHandler {
     const { answerBytesMax } = this.#outbound;
     if (this.#bodyBytes > this.#body.length) {
       if (this.#bodyBytes > answerBytesMax / longAnswersMax && this.#memory.bytes >= longAnswersMax * answerBytesMax)
-        return this.#fail(`not enough memory for the response from ${this.#place}: too many large responses are being received`);
+        return this.#fail(
+          `not enough memory for the response from ${this.#place}: too many large responses are being received`,
+        );
       const bytes = Math.min(answerBytesMax, Math.max(this.#bodyBytes, 2 * this.#body.length));
       this.#memory.bytes += bytes - this.#body.length;
       this.#body = Buffer.concat([this.#body], bytes);

@@ -42,7 +42,11 @@ export class Resolver {
     const pending = this.#pending.get(name) ?? this.#enqueue(name);
     // A name that was found lately does not wait behind other names.
     if (running !== name && known?.addresses.length && now < known.freshUntil + staleMilliseconds) return known;
-    if (pending === null) throw new DialFailure('unreached', `cannot resolve the host name: ${pendingMax} other DNS lookups are already waiting`);
+    if (pending === null)
+      throw new DialFailure(
+        'unreached',
+        `cannot resolve the host name: ${pendingMax} other DNS lookups are already waiting`,
+      );
     return pending;
   }
 

@@ -57,7 +57,10 @@ export class TlsFiles {
     try {
       return this.#contexts.get(JSON.stringify([texts, key?.includes('ENCRYPTED') && passphrase]), create);
     } catch (error) {
-      throw new DialFailure('forbidden', `the certfile, keyfile and password in the URI do not match (${codeOf(error)})`);
+      throw new DialFailure(
+        'forbidden',
+        `the certfile, keyfile and password in the URI do not match (${codeOf(error)})`,
+      );
     }
   }
 

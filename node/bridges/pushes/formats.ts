@@ -72,7 +72,8 @@ export class Formats {
   #notification(leased: LeasedMessage): Composed | Unsendable {
     const { message } = leased;
     // The default exchange reaches every queue, and takes no permission on the topic.
-    if (readKey(message).exchange !== this.#terms.topic) return 'a message in the queue was not published through the topic';
+    if (readKey(message).exchange !== this.#terms.topic)
+      return 'a message in the queue was not published through the topic';
     const id = this.#idOf(leased);
     const headers = Object.entries(attributesIn(parseJson(propertiesOf(message).headers?.[requestHeader]))).filter(
       ([name, text]) => /^(content-type|x-amz-sns-[a-z-]+)$/.test(name) && /^[ -~]*$/.test(text),

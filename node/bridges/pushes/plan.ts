@@ -28,7 +28,10 @@ export function planPush(
     lack: (metadata, principal) =>
       new Rights(() => metadata.access, principal, vhost).has('read', 'queue', queue)
         ? null
-        : { reason: `user '${user}' does not have permission to read from '${queue}'`, hint: 'grant the user that permission' },
+        : {
+            reason: `user '${user}' does not have permission to read from '${queue}'`,
+            hint: 'grant the user that permission',
+          },
     create: (run) =>
       isStream(run.node.cluster.metadata, run.queue.shard) ? new StreamPush(run, terms) : new QueuePush(run, terms),
   };

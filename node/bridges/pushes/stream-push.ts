@@ -78,7 +78,8 @@ export class StreamPush implements Work {
       propertiesBytesMax,
       deliver: (_reader, leaseOrdinal, message) => this.#take(leaseOrdinal - 1, message),
       cancelled: (_reader, reason) => fail(reason ?? noQueue(queue.vhost, queue.name)),
-      confirmed: (_first, last, ok) => last === this.#lastTag && this.#published?.(ok ? null : 'the queue is full or unavailable'),
+      confirmed: (_first, last, ok) =>
+        last === this.#lastTag && this.#published?.(ok ? null : 'the queue is full or unavailable'),
       returned: () => this.#published?.('the queue does not exist'),
       publishFailed: (error) => {
         fail(error);
@@ -167,7 +168,10 @@ export class StreamPush implements Work {
     const queue = this.#terms['dead-letter-queue'];
     if (queue === undefined) return block('', 'fix the handler, or set dead-letter-queue on the push');
     this.#deadLetter(first, queue, (problem) =>
-      block(`, and cannot be dead-lettered to queue '${queue}': ${problem}`, 'fix the handler or the dead-letter queue'),
+      block(
+        `, and cannot be dead-lettered to queue '${queue}': ${problem}`,
+        'fix the handler or the dead-letter queue',
+      ),
     );
   }
 
@@ -194,7 +198,8 @@ export class StreamPush implements Work {
     const { metadata } = node.cluster;
     const shard = metadata.queue(queue.vhost, target)?.shard;
     // Two pushes could hand a record to each other without an end.
-    if (shard !== undefined && isStream(metadata, shard)) return this.#published?.('a stream cannot be used as the dead-letter queue');
+    if (shard !== undefined && isStream(metadata, shard))
+      return this.#published?.('a stream cannot be used as the dead-letter queue');
     const hidden = hiddenAfterMove({ ...message, flags: 0 }, queue.name, target);
     const request = composeMove(message, target, principal.user, hidden, asDeadLetter);
     session.received();

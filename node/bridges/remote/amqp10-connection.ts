@@ -215,7 +215,10 @@ export class Amqp10Connection implements FrameSink {
     const { user, password, mechanism, hostname, containerId, heartbeatSeconds } = this.address;
     if (fields.kind === 'sasl-mechanisms') {
       if (!fields.symbols(0, 'sasl-server-mechanisms').includes(mechanism))
-        return this.fail(`does not support ${mechanism} authentication`, 'change the credentials or the sasl parameter in the URI');
+        return this.fail(
+          `does not support ${mechanism} authentication`,
+          'change the credentials or the sasl parameter in the URI',
+        );
       const response = Buffer.from(mechanism === 'PLAIN' ? `\0${user}\0${password}` : '');
       return this.#send('sasl-init', symbol(mechanism), response);
     }
@@ -294,7 +297,9 @@ export class Amqp10Connection implements FrameSink {
     this.#transport.flush();
     const isOfUser = condition === 'amqp:unauthorized-access' || condition === 'amqp:not-allowed';
     const hint =
-      condition === 'amqp:not-found' ? 'check the address, and declare the queue or exchange that it refers to' : reconnectHint;
+      condition === 'amqp:not-found'
+        ? 'check the address, and declare the queue or exchange that it refers to'
+        : reconnectHint;
     this.fail(`returned the error "${printable(this.refusal)}"`, isOfUser ? loginHint : hint);
   }
 

@@ -55,7 +55,8 @@ export class Connection {
       keeps: (bodyBytes) => this.#state === 'open' && events.keeps(bodyBytes),
       begun: (head) => events.begun?.(head),
       divert: (head) => events.divert?.(head),
-      message: (message) => (this.#state === 'open' ? events.message(message) : this.#broken('a message before the connection was open')),
+      message: (message) =>
+        this.#state === 'open' ? events.message(message) : this.#broken('a message before the connection was open'),
       broken: (what) => this.#broken(what),
     });
     this.#transport = new Transport(run, address, protocolHeader, {

@@ -21,7 +21,9 @@ export function ensureQueue(connection: Connection, queue: string, table: Argume
 /** Ends the connection if the queue is known to be missing. */
 export function expectQueue(connection: Connection, queue: string, done: () => void): void {
   connection.ask(declaration(queue, null), done, (code) =>
-    code === ReplyCode.notFound ? connection.fail(`has no queue '${queue}'`, 'declare the queue on the remote broker') : done(),
+    code === ReplyCode.notFound
+      ? connection.fail(`has no queue '${queue}'`, 'declare the queue on the remote broker')
+      : done(),
   );
 }
 

@@ -32,7 +32,8 @@ const silentHeartbeatsMax = 2.5;
 const tickMillisecondsMin = 100;
 
 export const reconnectHint = 'Warren reconnects automatically, and messages wait at the source until then';
-export const loginHint = "check the user, password and vhost in the URI, and the user's permissions on the remote broker";
+export const loginHint =
+  "check the user, password and vhost in the URI, and the user's permissions on the remote broker";
 
 /** Words of another broker reach logs and terminals. */
 export const printable = (text: string): string => text.slice(0, 255).replace(/\p{C}/gu, ' ');
@@ -129,7 +130,8 @@ export class Transport {
       this.#silentMilliseconds += tick;
       if (this.#host.isOwed()) this.#owedMilliseconds += tick;
       const isSilent = this.#silentMilliseconds > silentHeartbeatsMax * 1_000 * this.#address.heartbeatSeconds;
-      if (isSilent || this.#owedMilliseconds > this.#run.node.options.remoteMilliseconds) this.fail('is not responding');
+      if (isSilent || this.#owedMilliseconds > this.#run.node.options.remoteMilliseconds)
+        this.fail('is not responding');
     });
   }
 

@@ -45,7 +45,8 @@ export const blocked = (until: Hindrance['until'], reason: string, hint: string)
   reason,
   hint,
 });
-const alarmed = (alarm: string) => blocked('time', `publishing is blocked: ${alarm}`, 'check the findings for disk problems');
+const alarmed = (alarm: string) =>
+  blocked('time', `publishing is blocked: ${alarm}`, 'check the findings for disk problems');
 export const unreachable: Obstacle = {
   state: 'down',
   reason: 'a destination queue is not responding',

@@ -17,7 +17,11 @@ import { missingExchange } from './needs.ts';
 const parkedLooksMax = 60;
 
 const crowded: Hindrance = {
-  ...{ state: 'blocked', until: 'time', reason: 'there is not enough memory for the next message, because large messages in other shovels are using it' },
+  ...{
+    state: 'blocked',
+    until: 'time',
+    reason: 'there is not enough memory for the next message, because large messages in other shovels are using it',
+  },
   hint: 'forwarding resumes automatically; bridges.bytes.max sets the memory limit',
 };
 const standingBy: Obstacle = {

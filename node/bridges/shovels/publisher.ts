@@ -89,10 +89,14 @@ export class Publisher implements Outlet {
   get obstacle(): Obstacle | null | undefined {
     const connection = this.#connection;
     if (connection === null) return this.#peer.obstacle;
-    if (connection.alarm !== null) return this.#down(`has blocked publishing: ${connection.alarm}`, 'check the alarms on the remote broker');
+    if (connection.alarm !== null)
+      return this.#down(`has blocked publishing: ${connection.alarm}`, 'check the alarms on the remote broker');
     const { patienceMilliseconds, stopMilliseconds } = this.#run.node.options;
     if (this.#silentLooks > 1 + stopMilliseconds / patienceMilliseconds)
-      return this.#down('is not confirming messages', 'check the queues on the remote broker; messages wait at the source in the meantime');
+      return this.#down(
+        'is not confirming messages',
+        'check the queues on the remote broker; messages wait at the source in the meantime',
+      );
     return this.#heldLooks > 1 ? this.#lastRefusal : null;
   }
 

@@ -69,7 +69,11 @@ export class RemotePlace {
     if (this.#expected === 0) return null;
     const hint =
       'if the stream was recreated, add the shovel again under a different name; if retention emptied the stream, no action is needed';
-    return { state: 'down', reason: `the source stream has no records at or after offset ${offsetIn(this.#expected)}`, hint };
+    return {
+      state: 'down',
+      reason: `the source stream has no records at or after offset ${offsetIn(this.#expected)}`,
+      hint,
+    };
   }
 
   /** Returns the arguments of a consumer that goes on after this position. */

@@ -463,7 +463,8 @@ export class RemoteSource implements Source {
   /** `properties` null: they are malformed. */
   #faultOf({ bodyBytes }: Received, properties: Buffer | null): Hindrance | null {
     const { messageBytesMax, frameBytesMax } = this.#run.node.options;
-    if (bodyBytes > messageBytesMax) return faulty(`is too large (${bodyBytes} bytes)`, 'raise amqp.message.bytes.max, or ');
+    if (bodyBytes > messageBytesMax)
+      return faulty(`is too large (${bodyBytes} bytes)`, 'raise amqp.message.bytes.max, or ');
     if (properties === null) return faulty('has malformed properties', '');
     if (properties.length + contentHeaderFixedBytes + frameOverheadBytes > frameBytesMax)
       return faulty(`has ${properties.length} bytes of properties`, 'raise amqp.frame.bytes.max, or ');

@@ -52,7 +52,8 @@ export class Nodes {
   #last: number;
 
   constructor({ urls, timeoutMilliseconds, connections, ca }: NodesOptions) {
-    if (urls.length === 0) throw new TypeError('urls must contain at least one node URL, such as http://127.0.0.1:15672');
+    if (urls.length === 0)
+      throw new TypeError('urls must contain at least one node URL, such as http://127.0.0.1:15672');
     // With HTTP/2, `connections` would not limit the requests in flight.
     const options = { allowH2: false, ...(ca !== undefined && { connect: { ca } }) };
     this.#nodes = urls.map((url) => ({

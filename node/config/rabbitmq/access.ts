@@ -13,9 +13,14 @@ import {
 } from './rule.ts';
 
 const ofBackend = unused('Warren does not support this authentication backend and stores users in the cluster');
-const wholeRights = only(['.*'], 'the default user always has full permissions. Use definitions.file to create users with fewer permissions');
+const wholeRights = only(
+  ['.*'],
+  'the default user always has full permissions. Use definitions.file to create users with fewer permissions',
+);
 const byDefinitions = (what: string) =>
-  unsupported(`Warren does not add default ${what} to new virtual hosts. Create them with definitions.file or the management API`);
+  unsupported(
+    `Warren does not add default ${what} to new virtual hosts. Create them with definitions.file or the management API`,
+  );
 
 const anonymous = 'ANONYMOUS';
 const noGuest = ['amqp.anonymous.guest', 'off'] as const;
@@ -56,14 +61,17 @@ const mechanisms: Rule = (value, others) => {
       unused: 'anonymous AMQP 0-9-1 clients can log in only if anonymous_login_user is set',
     };
   if (value === anonymous) return same;
-  if (!known.includes(value)) return { unused: 'Warren supports only the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
+  if (!known.includes(value))
+    return { unused: 'Warren supports only the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
   const listed = ['amqp.login.mechanisms', known.join(',')] as const;
   return { sets: others.family('auth_mechanisms.').includes(anonymous) ? [listed] : [listed, noGuest] };
 };
 
 const tags: Rule = (value, others, tag) => {
   if (others.value('default_user_tags.administrator') !== 'true')
-    return { error: 'the default user is always an administrator. Use definitions.file to create users with other tags' };
+    return {
+      error: 'the default user is always an administrator. Use definitions.file to create users with other tags',
+    };
   return tag === 'administrator' || value === 'false'
     ? same
     : { unused: 'the default user has only the administrator tag' };

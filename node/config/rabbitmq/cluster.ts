@@ -30,7 +30,9 @@ function formation(others: Others): Reading {
   if ((others.given('cluster.nodes') ?? others.given('cluster.join')) !== undefined) return same;
   const backend = others.value('cluster_formation.peer_discovery_backend') ?? 'classic_config';
   if (!backend.endsWith('classic_config'))
-    return { error: `Warren does not support this peer discovery backend, so the node would start without its cluster. ${ownList}` };
+    return {
+      error: `Warren does not support this peer discovery backend, so the node would start without its cluster. ${ownList}`,
+    };
   // Sorted, because the files of the nodes may list them in different orders.
   const hosts = others.family('cluster_formation.classic_config.nodes.').map(hostOf).sort();
   if (hosts.length < 2) return same;
@@ -63,8 +65,12 @@ export const clusterRules: Rules = {
   'cluster_formation.peer_discovery_backend': member,
   'cluster_formation.classic_config.nodes.': member,
   'cluster_formation.': unused('Warren finds the other nodes through cluster.nodes or cluster.join'),
-  cluster_partition_handling: unused('Warren needs no partition handling strategy, because a minority of nodes never confirms messages'),
-  'cluster_partition_handling.': unused('Warren needs no partition handling strategy, because a minority of nodes never confirms messages'),
+  cluster_partition_handling: unused(
+    'Warren needs no partition handling strategy, because a minority of nodes never confirms messages',
+  ),
+  'cluster_partition_handling.': unused(
+    'Warren needs no partition handling strategy, because a minority of nodes never confirms messages',
+  ),
   'cluster_tags.': unused(noTags),
   'node_tags.': unused(noTags),
   cluster_keepalive_interval: unused(ownRaft),
@@ -105,7 +111,9 @@ export const clusterRules: Rules = {
       Number(value) >= 2 ** 31 ? 'infinity' : value,
       ...more,
     ),
-  consumer_disconnected_timeout: unused('unacknowledged messages on a failed node are requeued as soon as the cluster treats that node as dead'),
+  consumer_disconnected_timeout: unused(
+    'unacknowledged messages on a failed node are requeued as soon as the cluster treats that node as dead',
+  ),
   vhost_max: unused(ofVhosts),
   cluster_queue_limit: unused(ofVhosts),
   cluster_exchange_limit: unused(ofVhosts),

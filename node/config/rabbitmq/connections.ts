@@ -46,7 +46,8 @@ const secureListener: Rule = (value, others) => {
 
 const tuned = 'Warren tunes its sockets automatically';
 const ownTls = 'Warren uses the default ciphers and TLS options of Node.js';
-const inFiles = 'put certificates and keys in files, and set ssl_options.cacertfile, ssl_options.certfile and ssl_options.keyfile';
+const inFiles =
+  'put certificates and keys in files, and set ssl_options.cacertfile, ssl_options.certfile and ssl_options.keyfile';
 
 /** For `verify_none` RabbitMQ does not ask clients for a certificate. */
 const authority: Rule = (value, others) =>
@@ -164,7 +165,9 @@ export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
           (one) => address.exec(one ?? '')?.[2],
         );
         if (given !== undefined && given !== first)
-          return { error: `specifies a second port, but Warren supports only one (${own}.port). Use the same port on all addresses` };
+          return {
+            error: `specifies a second port, but Warren supports only one (${own}.port). Use the same port on all addresses`,
+          };
         return listener(value, `${own}.port`, `${own}.host`);
       },
     };

@@ -39,7 +39,9 @@ const tls = (beginning: string): Rules => ({
 const verify =
   (beginning: string): Rule =>
   (_, others) =>
-    others.value(`${beginning}.fail_if_no_peer_cert`) === 'true' ? same : { unused: 'HTTPS clients authenticate with a password, not with a certificate' };
+    others.value(`${beginning}.fail_if_no_peer_cert`) === 'true'
+      ? same
+      : { unused: 'HTTPS clients authenticate with a password, not with a certificate' };
 
 const metricsAreOpen = only(
   ['false'],
@@ -90,7 +92,10 @@ export const managementRules: Rules = {
 
   'prometheus.tcp.port': to('prometheus.port'),
   'prometheus.tcp.ip': to('prometheus.host'),
-  'prometheus.path': only(['/metrics', 'metrics'], 'the metrics path cannot be changed. Change metrics_path in your Prometheus configuration instead'),
+  'prometheus.path': only(
+    ['/metrics', 'metrics'],
+    'the metrics path cannot be changed. Change metrics_path in your Prometheus configuration instead',
+  ),
   'prometheus.return_per_object_metrics': word('prometheus.per.object', { true: 'on', false: 'off' }),
   'prometheus.authentication.enabled': metricsAreOpen,
   'prometheus.ssl.port': to('prometheus.tls.port'),

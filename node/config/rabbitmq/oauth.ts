@@ -23,7 +23,9 @@ const backend: Rule = (value, _, rest) => {
 const httpBackend: Rule = (value, others) => {
   const ofAll = others.family('auth_backends.').map((name) => backends[name]);
   const isSame = (ofAll.length === 0 ? ['internal'] : ofAll).includes(backends[value]);
-  return isSame ? same : { error: 'must be one of the backends in auth_backends, because all protocols share the same users' };
+  return isSame
+    ? same
+    : { error: 'must be one of the backends in auth_backends, because all protocols share the same users' };
 };
 
 /** `scope_aliases.NAME = SCOPES`, or `scope_aliases.1.alias = NAME` with `scope_aliases.1.scope = SCOPES`. */

@@ -3,7 +3,8 @@
 import type { Key } from '../../settings/index.ts';
 import { only, type Rules, unsupported, unused } from './rule.ts';
 
-const noStreamProtocol = "Warren does not support RabbitMQ's stream protocol. Read streams with AMQP, HTTP or Kafka clients";
+const noStreamProtocol =
+  "Warren does not support RabbitMQ's stream protocol. Read streams with AMQP, HTTP or Kafka clients";
 const noTrustStore = unsupported(
   'Warren has no certificate trust store. Put the CA certificate in tls.ca.file, and revoke certificates with tls.crl.file',
 );
@@ -12,7 +13,10 @@ const ofBridges = unused("tuning options for RabbitMQ's shovel and federation pl
 export const pluginRules: Rules = {
   'stream.listeners.': only(['none'], noStreamProtocol),
   'stream.': unused(noStreamProtocol),
-  'shovel.operating_mode': only(['standard'], 'shovels are always enabled in Warren. Pause any shovel that should not run'),
+  'shovel.operating_mode': only(
+    ['standard'],
+    'shovels are always enabled in Warren. Pause any shovel that should not run',
+  ),
   'shovel.topology.predeclared': only(['false'], 'set src-predeclared and dest-predeclared on each shovel'),
   'shovel.': ofBridges,
   'federation.': ofBridges,

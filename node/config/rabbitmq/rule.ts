@@ -90,7 +90,10 @@ export const only =
   (value) =>
     safe.includes(value) ? same : { error: `must be ${safe.join(' or ')}: ${wayOut}` };
 
-export const alternativeNameType = only(['dns', 'email', 'uri'], 'Warren does not support other types of subject alternative name');
+export const alternativeNameType = only(
+  ['dns', 'email', 'uri'],
+  'Warren does not support other types of subject alternative name',
+);
 
 /** `enabled = false` turns an interceptor off. `overwrite = false` does not. */
 export const interceptor: Rule = (value, others, rest) =>

@@ -16,5 +16,7 @@ export const stompRules: Rules = {
     '/topic/ destinations always use amq.topic. For another exchange, use the destination /exchange/NAME/KEY',
   ),
   'stomp.implicit_connect': only(['false'], 'STOMP clients must send a CONNECT frame first'),
-  'stomp.hide_server_info': unused('Warren always sends the `server` header, because some clients use it to choose their STOMP dialect'),
+  'stomp.hide_server_info': unused(
+    'Warren always sends the `server` header, because some clients use it to choose their STOMP dialect',
+  ),
 };

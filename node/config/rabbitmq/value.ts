@@ -27,7 +27,8 @@ export function readValue(entry: RabbitEntry, all: ReadonlyMap<string, RabbitEnt
   if (text.startsWith('encrypted:'))
     return {
       ok: false,
-      error: 'is encrypted for RabbitMQ, and Warren cannot decrypt it. Provide the plaintext value in a file with $(<FILE), or in an environment variable with $(NAME)',
+      error:
+        'is encrypted for RabbitMQ, and Warren cannot decrypt it. Provide the plaintext value in a file with $(<FILE), or in an environment variable with $(NAME)',
     };
   const file = /^\$\(<(.+)\)$/.exec(text)?.[1];
   if (file === undefined) return replaced(text, [entry.key], all, outside);

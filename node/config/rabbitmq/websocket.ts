@@ -16,7 +16,10 @@ const clientsMust =
       others.value('ssl_options.cacertfile') === others.value(`${plugin}.ssl.cacertfile`);
     return value !== 'true' || isShared || others.given('tls.clients') === 'required'
       ? same
-      : { error: 'cannot be set for WebSocket alone. To require client certificates for all protocols, set tls.clients = required and put the CA certificates in tls.ca.file' };
+      : {
+          error:
+            'cannot be set for WebSocket alone. To require client certificates for all protocols, set tls.clients = required and put the CA certificates in tls.ca.file',
+        };
   };
 
 const port =
@@ -36,7 +39,10 @@ const rulesOf = (plugin: Plugin, own: Own): Rules => ({
   ...certificateRules(`${plugin}.ssl`),
   [`${plugin}.ssl.cacertfile`]: unused('tls.ca.file sets the CA certificates for all protocols'),
   [`${plugin}.ssl.fail_if_no_peer_cert`]: clientsMust(plugin),
-  [`${plugin}.ws_path`]: only(['/ws', '/mqtt', '/'], 'the WebSocket path cannot be configured. Change the path in your clients, or rewrite it in a proxy'),
+  [`${plugin}.ws_path`]: only(
+    ['/ws', '/mqtt', '/'],
+    'the WebSocket path cannot be configured. Change the path in your clients, or rewrite it in a proxy',
+  ),
   // RabbitMQ refuses all other pages. Here they need a password that not everybody knows.
   [`${plugin}.allow_origins.`]: (value) => ({
     sets: [
@@ -44,7 +50,10 @@ const rulesOf = (plugin: Plugin, own: Own): Rules => ({
       ['websocket.local.users', 'guest'],
     ],
   }),
-  [`${plugin}.proxy_protocol`]: only(['false'], 'configure the proxy to send X-Forwarded-For instead, and list the proxy in proxies.http'),
+  [`${plugin}.proxy_protocol`]: only(
+    ['false'],
+    'configure the proxy to send X-Forwarded-For instead, and list the proxy in proxies.http',
+  ),
   [`${plugin}.ssl.crl_check`]: only(['false'], 'set tls.crl.file to a file with the certificate revocation lists'),
   [`${plugin}.tcp.listener`]: only(['none'], `set the port with ${plugin}.tcp.port instead`),
   [`${plugin}.ssl.listener`]: only(['none'], `set the port with ${plugin}.ssl.port instead`),

@@ -148,7 +148,8 @@ export class Content implements PublishRequest {
   /** Reads a content header, which may complete the message. */
   header(bytes: Buffer, start: number, end: number): BrokerError | null {
     if (this.#expecting !== Expecting.header) return this.unexpectedFrame();
-    if (end - start < contentHeaderFixedBytes + 2) return new BrokerError('syntax-error', 'content header is truncated');
+    if (end - start < contentHeaderFixedBytes + 2)
+      return new BrokerError('syntax-error', 'content header is truncated');
     const classId = readU16(bytes, start);
     if (classId !== basicClass)
       return new BrokerError(

@@ -238,7 +238,10 @@ export function receive(request: IncomingMessage, bytesMax: number, memory: Body
         );
       if (memory?.take(piece.length) === false)
         return refuse(
-          new BrokerError('too-many-requests', 'this node is receiving data faster than it can store it: try again later'),
+          new BrokerError(
+            'too-many-requests',
+            'this node is receiving data faster than it can store it: try again later',
+          ),
         );
       bytes += piece.length;
       pieces.push(piece);

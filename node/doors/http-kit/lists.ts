@@ -54,11 +54,21 @@ export interface ListLimits {
 }
 
 export const listQuery = {
-  columns: f.optional(f.about(f.text, 'A comma-separated list of the fields to return, such as `name,message_stats.publish`.')),
+  columns: f.optional(
+    f.about(f.text, 'A comma-separated list of the fields to return, such as `name,message_stats.publish`.'),
+  ),
   sort: f.optional(f.about(f.text, 'The field to sort by.')),
   sort_reverse: f.queryFlag,
-  page: f.optional(f.about(f.numeric(f.wholeNumber(1)), 'The page number. If it is set, the response is a page object instead of a plain list.')),
-  page_size: f.optional(f.about(f.numeric(f.wholeNumber(1, 500)), 'The number of rows per page. Applies only with `page`.'), 100),
+  page: f.optional(
+    f.about(
+      f.numeric(f.wholeNumber(1)),
+      'The page number. If it is set, the response is a page object instead of a plain list.',
+    ),
+  ),
+  page_size: f.optional(
+    f.about(f.numeric(f.wholeNumber(1, 500)), 'The number of rows per page. Applies only with `page`.'),
+    100,
+  ),
   name: f.optional(f.about(f.text, 'Returns only rows whose name contains this string. Applies only with `page`.')),
   use_regex: f.about(f.queryFlag, 'If true, `name` is treated as a regular expression.'),
 };

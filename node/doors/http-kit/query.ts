@@ -26,7 +26,8 @@ export function queryReader<Parameters extends Fields>(
 export function checkExact(parameters: Fields, query: URLSearchParams): void {
   const names = Object.keys(parameters);
   const unknown = [...query.keys()].find((name) => !names.includes(name));
-  if (unknown !== undefined) throw badRequest(`unknown query parameter ${unknown}: the valid parameters are ${names.join(', ')}`);
+  if (unknown !== undefined)
+    throw badRequest(`unknown query parameter ${unknown}: the valid parameters are ${names.join(', ')}`);
   const repeated = names.find((name) => query.getAll(name).length > 1);
   if (repeated !== undefined) throw badRequest(`query parameter ${repeated} may be given only once`);
 }

@@ -106,7 +106,10 @@ export class Authentication {
   atProvider(): { readonly login: ProviderLogin; readonly cookie: string } {
     const login = this.providerLogin;
     if (login === null)
-      throw new BrokerError('not-found', 'sign-in with OAuth 2 is not configured (oauth.client.id): sign in with a username and password');
+      throw new BrokerError(
+        'not-found',
+        'sign-in with OAuth 2 is not configured (oauth.client.id): sign in with a username and password',
+      );
     return { login, cookie: `${this.sessions.cookie}-provider` };
   }
 
@@ -170,7 +173,9 @@ export class Authentication {
     const text = Buffer.from(encoded, 'base64').toString('utf8');
     const colon = text.indexOf(':');
     if (colon < 0)
-      return Promise.reject(new BrokerError('login-refused', 'a username and password are required (basic authentication)'));
+      return Promise.reject(
+        new BrokerError('login-refused', 'a username and password are required (basic authentication)'),
+      );
     return this.#login(text.slice(0, colon), text.slice(colon + 1), request, isStaleEnough);
   }
 

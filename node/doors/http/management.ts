@@ -113,7 +113,10 @@ export class Management {
       const answer = await this.#handle('GET', pathOf(path.slice('/api'.length)), request);
       const json = await textOf(answer, turns, bytesMax);
       if (json !== null) return { status: answer.status, json };
-      throw new BrokerError('content-too-large', `the response for ${path} is too large for a live view: request one page at a time`);
+      throw new BrokerError(
+        'content-too-large',
+        `the response for ${path} is too large for a live view: request one page at a time`,
+      );
     } catch (error) {
       const { status, body } = answerOf(error);
       return { status, json: JSON.stringify(body) };

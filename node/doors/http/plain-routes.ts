@@ -58,9 +58,14 @@ const plain = (
 const probing = (about: string) => ({ about, answers: { 200: Health, 503: Health } });
 const measuring = (about: string) => ({ about, answers: { 200: null, 400: null }, otherType: 'text/plain' });
 const changeQuery = {
-  cluster: f.optional(f.about(f.text, 'The expected cluster ID. The request is rejected if the node belongs to a different cluster.')),
+  cluster: f.optional(
+    f.about(f.text, 'The expected cluster ID. The request is rejected if the node belongs to a different cluster.'),
+  ),
 };
-const leaveQuery = { ...changeQuery, force: f.about(f.queryFlag, 'If true, removes the node even if that leaves only one copy of each message.') };
+const leaveQuery = {
+  ...changeQuery,
+  force: f.about(f.queryFlag, 'If true, removes the node even if that leaves only one copy of each message.'),
+};
 const readQuery = queryReader(leaveQuery);
 
 export const plainRoutes: readonly PlainRoute[] = [
@@ -86,7 +91,9 @@ export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/health/ready',
-    probing('Returns 200 if this node is ready to accept clients, and 503 otherwise. Use it for readiness probes and load balancers.'),
+    probing(
+      'Returns 200 if this node is ready to accept clients, and 503 otherwise. Use it for readiness probes and load balancers.',
+    ),
     ({ response, sources }) =>
       replyHealth(
         response,
@@ -100,7 +107,10 @@ export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/cluster',
-    { about: "Returns the cluster's nodes, Raft groups, leaders and disk space, and the replicas that are being moved.", answers: { 200: ClusterView, 503: Health } },
+    {
+      about: "Returns the cluster's nodes, Raft groups, leaders and disk space, and the replicas that are being moved.",
+      answers: { 200: ClusterView, 503: Health },
+    },
     async (asked) => {
       const { request, response, sources } = asked;
       const status = await sources.view();
@@ -116,7 +126,12 @@ export const plainRoutes: readonly PlainRoute[] = [
     ),
     measure,
   ),
-  plain('GET', '/metrics/per-object', measuring('Returns the metrics with separate series for each queue and exchange.'), measure),
+  plain(
+    'GET',
+    '/metrics/per-object',
+    measuring('Returns the metrics with separate series for each queue and exchange.'),
+    measure,
+  ),
   plain(
     'GET',
     '/metrics/detailed',

@@ -93,7 +93,10 @@ export function apiRoutes(
     route(
       'GET',
       'openapi',
-      { about: 'Returns an [OpenAPI 3.1](#openapi-and-generated-clients) description of all routes.', answers: { 200: f.anyObject } },
+      {
+        about: 'Returns an [OpenAPI 3.1](#openapi-and-generated-clients) description of all routes.',
+        answers: { 200: f.anyObject },
+      },
       () => ok((document ??= openApiOf([...routes, ...plainRoutes], context.options.version))),
     ),
   ];

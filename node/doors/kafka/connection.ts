@@ -394,7 +394,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     const refusal = mayBegin ? ErrorCode.unsupportedSaslMechanism : ErrorCode.illegalSaslState;
     const errorCode = exchange === null ? refusal : ErrorCode.none;
     this.#reply(head, saslHandshake as Api<never, unknown>, { errorCode, mechanisms });
-    if (exchange === null) this.#end(`SASL mechanism ${mechanism.slice(0, 40)} is not supported: use one of ${mechanisms.join(', ')}`);
+    if (exchange === null)
+      this.#end(`SASL mechanism ${mechanism.slice(0, 40)} is not supported: use one of ${mechanisms.join(', ')}`);
     this.#exchange = exchange;
     // Then the tokens come without heads.
     this.#isBare = head.version === 0 && this.#session === null;
@@ -438,7 +439,11 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
         welcome(() => {
           const error = outcome.ok ? this.#open(outcome.value) : outcome.error;
           if (error === null) done();
-          else this.#end(error.code === 'login-refused' ? 'the client sent a request without logging in' : error.detail, error);
+          else
+            this.#end(
+              error.code === 'login-refused' ? 'the client sent a request without logging in' : error.detail,
+              error,
+            );
         }),
       ),
     );
@@ -449,7 +454,11 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     if (this.life !== 'opening' || this.#exchange !== null) return false;
     this.#wait((done) =>
       logInGuest(this.#broker, this.#host.remoteAddress, ({ ok }) =>
-        done(() => (ok ? this.#host.restartHandshake() : this.#end('the client did not log in within kafka.handshake.milliseconds'))),
+        done(() =>
+          ok
+            ? this.#host.restartHandshake()
+            : this.#end('the client did not log in within kafka.handshake.milliseconds'),
+        ),
       ),
     );
     return true;
@@ -474,7 +483,10 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     if (this.#session === null) return this.#open(login);
     return login.vhost === this.vhost
       ? this.#session.renew(login.principal)
-      : new BrokerError('not-allowed', `the client is connected to vhost '${this.vhost}', but its new token specifies a different vhost`);
+      : new BrokerError(
+          'not-allowed',
+          `the client is connected to vhost '${this.vhost}', but its new token specifies a different vhost`,
+        );
   }
 
   /** Milliseconds after which the client has to log in again; 0: never. */

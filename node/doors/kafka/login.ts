@@ -69,7 +69,10 @@ export const logInGuest = (broker: BrokerApi, remoteAddress: string, reply: Repl
 /** Tells the reader of the log that the client lacks a login. */
 const withoutLogin = (error: BrokerError): BrokerError =>
   error.code === 'login-refused'
-    ? new BrokerError(error.code, `the client did not use SASL, so Warren tried to log it in as ${guest}: ${error.detail}`)
+    ? new BrokerError(
+        error.code,
+        `the client did not use SASL, so Warren tried to log it in as ${guest}: ${error.detail}`,
+      )
     : error;
 
 const malformed = (mechanism: string) =>

@@ -114,7 +114,8 @@ export class Backlog<Request extends { readonly heldBytes: number }> {
   leave(setting: string, giveUp: (why: string) => void): void {
     const { assemblyBytesMax, lingerMilliseconds } = this.#service.options;
     const bytes = this.#bytes + connectionBytes;
-    if (this.#service.leavingBytes + bytes > assemblyBytesMax) return giveUp(`too much data from disconnected clients is waiting (${setting})`);
+    if (this.#service.leavingBytes + bytes > assemblyBytesMax)
+      return giveUp(`too much data from disconnected clients is waiting (${setting})`);
     this.#service.leavingBytes += this.#leavingBytes = bytes;
     this.#linger = this.#host.after(lingerMilliseconds, () =>
       giveUp('they were not processed in time (publish.deadline.milliseconds)'),

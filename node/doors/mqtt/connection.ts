@@ -305,7 +305,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #disconnect({ reason, properties: { sessionExpiry } }: Verdict): void {
     const { expiryMilliseconds: before } = this.terms;
     const expiry = sessionExpiry === undefined ? before : expiryOf(sessionExpiry, this.service.options);
-    if (before === 0 && expiry > 0) throw protocolError('DISCONNECT cannot set a session expiry interval if the interval in CONNECT was 0');
+    if (before === 0 && expiry > 0)
+      throw protocolError('DISCONNECT cannot set a session expiry interval if the interval in CONNECT was 0');
     this.#hasDisconnected = true;
     this.#endWill(reason === Reason.success ? null : expiry);
     if (expiry === before) return this.#close(null);

@@ -123,7 +123,10 @@ export class Deliveries {
     if (packetBytes(publishLength(flags, service.last.topic, properties, message)) <= terms.packetBytesMax)
       return properties;
     const text = `a message of ${bodyBytesOf(message)} bytes does not fit in the client's maximum packet size of ${terms.packetBytesMax} bytes`;
-    this.#client.warn(new BrokerError('content-too-large', text), 'a message was not delivered because it is too large');
+    this.#client.warn(
+      new BrokerError('content-too-large', text),
+      'a message was not delivered because it is too large',
+    );
     return null;
   }
 

@@ -143,8 +143,7 @@ export class Fields {
     while (!this.isDone) {
       const { at } = this;
       const identifier = this.u8('properties');
-      if (identifier === PassedOn.user)
-        for (const what of ['user property name', 'user property']) this.string(what);
+      if (identifier === PassedOn.user) for (const what of ['user property name', 'user property']) this.string(what);
       else this.#property(identifier, allowed, found);
       if (passedOn.has(identifier)) continue;
       pieces.push(this.#bytes.subarray(from, at));

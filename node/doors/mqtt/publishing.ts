@@ -281,7 +281,10 @@ export class Publishing {
     for (let tag = Math.max(first, this.#firstTag); tag <= last; tag++) {
       if (!ok && answers[tag - this.#firstTag]! >> reasonShift === 0)
         return this.failed(
-          new BrokerError('unavailable', 'a message may not have been stored, because a queue or the session has no quorum'),
+          new BrokerError(
+            'unavailable',
+            'a message may not have been stored, because a queue or the session has no quorum',
+          ),
         );
       answers[tag - this.#firstTag]! |= confirmedBit;
     }

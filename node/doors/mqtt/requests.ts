@@ -143,7 +143,10 @@ export function readFilters(type: number, bytes: Buffer, dialect: Dialect): Filt
   const filters: Filters['filters'][number][] = [];
   do {
     if (filters.length === filtersMax)
-      throw new BrokerError('limit-reached', `${nameOf(type)} has more than ${filtersMax} topic filters: split them across several packets`);
+      throw new BrokerError(
+        'limit-reached',
+        `${nameOf(type)} has more than ${filtersMax} topic filters: split them across several packets`,
+      );
     const filter = fields.string('topic filter');
     const bits = hasOptions ? fields.u8('subscription options') : 0;
     const [qos, retainHandling] = [bits & 3, bits >> 4];

@@ -253,7 +253,8 @@ export class Session {
       const options = isUpgraded ? asked : { ...asked, qos: Math.min(1, asked.qos) };
       return terms.isBridge ? { ...options, noLocal: true, retainAsPublished: true } : options;
     }
-    if (asked.noLocal) throw protocolError(`the shared subscription '${filter.slice(0, 255)}' cannot use the No Local option`);
+    if (asked.noLocal)
+      throw protocolError(`the shared subscription '${filter.slice(0, 255)}' cannot use the No Local option`);
     // A message that one member has not acknowledged goes to another one.
     return { ...asked, qos: Math.min(1, asked.qos) };
   }
@@ -262,7 +263,10 @@ export class Session {
     const { service, subscriber } = this.#client;
     const { subscriptionsMax: most, topicBytesMax } = service.options;
     if (count > most)
-      return new BrokerError('limit-reached', `the session has reached its limit of ${most} subscriptions (mqtt.subscriptions.max)`);
+      return new BrokerError(
+        'limit-reached',
+        `the session has reached its limit of ${most} subscriptions (mqtt.subscriptions.max)`,
+      );
     const early = shareOf(filter) === null ? null : subscriber.earlyRefusal('a shared subscription');
     return (
       filterRefusal(filter, topicBytesMax) ??

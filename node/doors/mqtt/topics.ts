@@ -22,7 +22,9 @@ export function topicRefusal(topic: string, bytesMax: number): BrokerError | nul
 /** Throws unless this is a topic filter. */
 export function checkFilter(filter: string): void {
   if (filter === '' || /[^/][#+]|\+[^/]|#./s.test(filter))
-    throw malformed(`filter '${filter.slice(0, 255)}' is empty or has a misplaced wildcard: + and # must fill a whole level, and # must be last`);
+    throw malformed(
+      `filter '${filter.slice(0, 255)}' is empty or has a misplaced wildcard: + and # must fill a whole level, and # must be last`,
+    );
 }
 
 /** The name of its queue has 255 bytes. */

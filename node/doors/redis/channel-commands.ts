@@ -106,7 +106,8 @@ const counting =
   (kind: ChannelKind): Survey =>
   (words, client, done) => {
     const { keysMax } = client.service.options;
-    if (words.length > keysMax) throw new Refusal(`ERR a command cannot specify more than ${keysMax} channels (redis.keys.max)`);
+    if (words.length > keysMax)
+      throw new Refusal(`ERR a command cannot specify more than ${keysMax} channels (redis.keys.max)`);
     const names = words.map(channelOf);
     const shown = (counts: readonly number[]) => names.flatMap((name, at) => [name, counts[at]!]);
     client.login.openPubSub().count(kind, names, replyWith(client, done, shown));

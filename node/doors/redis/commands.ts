@@ -122,7 +122,9 @@ export class Commands {
         `ERR a transaction cannot have more than ${transactionCommandsMax} commands or keys (redis.transaction.commands.max)`,
       );
     if (this.heldBytes > transactionBytesMax)
-      return this.#refuse(`ERR a transaction cannot be larger than ${transactionBytesMax} bytes (redis.transaction.bytes.max)`);
+      return this.#refuse(
+        `ERR a transaction cannot be larger than ${transactionBytesMax} bytes (redis.transaction.bytes.max)`,
+      );
     let error = call.refusal?.() ?? null;
     for (const request of call.requests) error ??= this.#client.login.lists!.refusal(request);
     if (error !== null) return this.#refuse(errorText(error));

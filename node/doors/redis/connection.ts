@@ -202,7 +202,9 @@ export class RedisConnection
     if (words === null) return false;
     if (words !== 'large') this.#arrived(words, this.#reader.commandBytes);
     else if (isIn || this.#reader.commandBytes > commandBytesMax)
-      this.#refuse(`ERR Protocol error: a command cannot be larger than ${commandBytesMax} bytes (redis.command.bytes.max)`);
+      this.#refuse(
+        `ERR Protocol error: a command cannot be larger than ${commandBytesMax} bytes (redis.command.bytes.max)`,
+      );
     else this.runAlone((done) => this.login.ensure((error) => (error === null ? done(null) : this.#refuse(error))));
     return true;
   }
@@ -212,8 +214,10 @@ export class RedisConnection
     const isIn = this.login.lists !== null;
     this.#turnBytes += bytes;
     this.#turnCommands += weightOf(name);
-    if (name === 'POST' || name === 'HOST:') return this.#close('the client sent an HTTP request, possibly from a web page');
-    if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('the client sent too many commands without logging in');
+    if (name === 'POST' || name === 'HOST:')
+      return this.#close('the client sent an HTTP request, possibly from a web page');
+    if (!isIn && ++this.#namelessCommands > namelessCommandsMax)
+      return this.#close('the client sent too many commands without logging in');
     const mustWait = changesSubscriptions(name) ? !this.#isSubscribing && !this.#replies.isEmpty : this.#isSubscribing;
     if (!mustWait && (isIn || words.length === 0 || !needsLogin(name))) return this.#take(name, words, bytes);
     this.runAlone((done) =>
@@ -557,7 +561,9 @@ export class RedisConnection
     this.#leaving = new Backlog(this.service, this.host);
     this.#leaving.add(this);
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>
-      this.#abort(new BrokerError('resource-error', `dropped the remaining commands from a disconnected client: ${why}`)),
+      this.#abort(
+        new BrokerError('resource-error', `dropped the remaining commands from a disconnected client: ${why}`),
+      ),
     );
     this.login.lists?.leave();
     this.#resumeWriting();

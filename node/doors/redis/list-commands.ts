@@ -38,7 +38,8 @@ const pop = (end: End): Command => ({
 
 function keysOf(words: Words, client: Client): string[] {
   const { keysMax } = client.service.options;
-  if (words.length > keysMax) throw new Refusal(`ERR a pop command cannot specify more than ${keysMax} keys (redis.keys.max)`);
+  if (words.length > keysMax)
+    throw new Refusal(`ERR a pop command cannot specify more than ${keysMax} keys (redis.keys.max)`);
   return words.map((word) => keyOf(word, client));
 }
 

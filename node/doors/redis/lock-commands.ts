@@ -30,7 +30,9 @@ function set([key, token, ...options]: Words, client: Client): Call {
 }
 
 const notLock = (): Refusal =>
-  new Refusal('ERR Warren supports SET only for locks, not for storing strings: use NX, with PX or EX for an expiry; see the Redis page of the Warren manual');
+  new Refusal(
+    'ERR Warren supports SET only for locks, not for storing strings: use NX, with PX or EX for an expiry; see the Redis page of the Warren manual',
+  );
 
 export const lockCommands: Readonly<Record<string, Command>> = {
   SET: { arity: -3, call: set },

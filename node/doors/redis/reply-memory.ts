@@ -32,7 +32,8 @@ export class ReplyMemory {
     this.#count(reply, 1);
     for (const oldest of this.#replies) {
       if (this.#bytes <= this.#bytesMax) break;
-      if (oldest.owner !== owner) oldest.owner.cutOff('the client is reading stream entries too slowly (redis.replies.bytes.max)');
+      if (oldest.owner !== owner)
+        oldest.owner.cutOff('the client is reading stream entries too slowly (redis.replies.bytes.max)');
     }
     this.#replies.add(reply);
     return reply;

@@ -11,7 +11,8 @@ import { integerOf, keyOf, optionOf, type Subcommands, subcommandOf, type Words 
 /** Every script takes one key, and at least one argument. */
 type Script = (key: string, words: Words, client: Client) => Call;
 
-const noLua = "Warren supports only the scripts used by redis-py's Lock and Logstash's list input; see the Redis page of the Warren manual";
+const noLua =
+  "Warren supports only the scripts used by redis-py's Lock and Logstash's list input; see the Redis page of the Warren manual";
 
 const lockCall = (request: ListRequest): Call => ({ requests: [request], reply: asNumber });
 
@@ -66,7 +67,8 @@ function evaluate(sha: string, [count, ...words]: Words, client: Client): Call {
   if (keys < 0) throw new Refusal("ERR Number of keys can't be negative");
   if (keys > words.length) throw new Refusal("ERR Number of keys can't be greater than number of args");
   if (script === undefined) throw new Refusal(`NOSCRIPT No matching script. ${noLua}`);
-  if (keys !== 1 || words.length < 2) throw new Refusal('ERR this script requires exactly one key and at least one argument');
+  if (keys !== 1 || words.length < 2)
+    throw new Refusal('ERR this script requires exactly one key and at least one argument');
   return script(keyOf(words[0], client), words.slice(1), client);
 }
 

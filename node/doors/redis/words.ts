@@ -60,7 +60,9 @@ export function channelOf(word: Buffer): string {
 export function nameOf(word: Buffer | undefined, what: 'group' | 'consumer'): string {
   const name = textIn(word!);
   if (name !== null) return name;
-  throw new Refusal(`ERR invalid ${what} '${textOf(word)}': the name must be valid UTF-8 of at most ${nameBytesMax} bytes`);
+  throw new Refusal(
+    `ERR invalid ${what} '${textOf(word)}': the name must be valid UTF-8 of at most ${nameBytesMax} bytes`,
+  );
 }
 
 /** Returns one character for each byte. */

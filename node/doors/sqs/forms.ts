@@ -39,7 +39,10 @@ export function readFields({ method, url, header, body }: RawRequest): {
     for (const [name, value] of readForm(body.toString('utf8'))) form.append(name, value);
   const operation = form.get('Action');
   if (operation === null)
-    throw new SqsError('UnknownOperationException', 'The request does not specify an operation: set X-Amz-Target or Action.');
+    throw new SqsError(
+      'UnknownOperationException',
+      'The request does not specify an operation: set X-Amz-Target or Action.',
+    );
   const root: Node = { children: new Map() };
   for (const [name, value] of form) {
     if (name === 'Action' || name === 'Version' || name.startsWith('X-Amz-')) continue;

@@ -27,7 +27,8 @@ export const moveOperations: { readonly [name: string]: Operation } = {
       client.ask<void>((channel, reply) => channel.redriveQueue(name, to?.name ?? null, perSecond, reply)),
     );
     const task = await redriveOf(context, queue);
-    if (task === null) throw new SqsError('ServiceUnavailable', 'The move task was started, but its queue is not responding.');
+    if (task === null)
+      throw new SqsError('ServiceUnavailable', 'The move task was started, but its queue is not responding.');
     return { TaskHandle: handleOf(queue, task) };
   },
 

@@ -72,7 +72,8 @@ export const writeAnyError = (request: RawRequest, error: SqsError, requestId: s
 const jsonType = 'application/x-amz-json-1.0';
 
 function readJson(target: string, body: Buffer, bounds: JsonBounds): Call {
-  if (!target.startsWith(targetPrefix)) throw new SqsError('UnknownOperationException', `${target} is not an SQS operation.`);
+  if (!target.startsWith(targetPrefix))
+    throw new SqsError('UnknownOperationException', `${target} is not an SQS operation.`);
   const exceeded = exceededBound(body, bounds);
   if (exceeded !== null) {
     const what = { depthMax: 'levels (http.body.depth.max)', valuesMax: 'values (sqs.request.values.max)' }[exceeded];

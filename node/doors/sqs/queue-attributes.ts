@@ -185,7 +185,9 @@ export function readRedriveAllowPolicy(text: string): RedriveAllowPolicy {
   if (
     isByQueue ? sourceQueueArns.length === 0 || sourceQueueArns.length > allowedSourcesMax : sourceQueueArns.length > 0
   )
-    throw refuse(`sourceQueueArns must list 1 to ${allowedSourcesMax} queues if redrivePermission is byQueue, and none otherwise`);
+    throw refuse(
+      `sourceQueueArns must list 1 to ${allowedSourcesMax} queues if redrivePermission is byQueue, and none otherwise`,
+    );
   return { redrivePermission, sourceQueueArns };
 }
 

@@ -158,6 +158,10 @@ export async function store(
   const message = { routingKey: record.name, properties, body };
   const { isRouted, place } = await clients.publish(principal, record.vhost, message);
   if (!isRouted) throw new SqsError('QueueDoesNotExist', 'The specified queue does not exist.');
-  if (place === null) throw new SqsError('ServiceUnavailable', 'SQS is not available until every node has been upgraded to this release.');
+  if (place === null)
+    throw new SqsError(
+      'ServiceUnavailable',
+      'SQS is not available until every node has been upgraded to this release.',
+    );
   return place;
 }

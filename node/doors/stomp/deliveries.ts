@@ -305,7 +305,11 @@ export class Deliveries implements SubscriberEvents {
     const id = required(frame, header);
     const [, session, number, digits] = /^([^.]+)\.(\d+)\.(\d+)$/.exec(id) ?? [];
     if (session !== sessionId || Number(number) > this.#lastNumber)
-      throw invalid(header, id, 'no such message was delivered on this connection. Unacknowledged messages from an earlier connection are redelivered');
+      throw invalid(
+        header,
+        id,
+        'no such message was delivered on this connection. Unacknowledged messages from an earlier connection are redelivered',
+      );
     const subscription = this.#byNumber.get(Number(number));
     if (subscription === undefined) return null;
     const tag = Number(digits);

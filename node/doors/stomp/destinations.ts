@@ -52,7 +52,11 @@ export function destinationsOf(
 ): Destination[] {
   const parts = splitComposite(text, destinationsMax + 1);
   if (parts.length > destinationsMax)
-    throw invalid('destination', text, `cannot list more than ${destinationsMax} destinations (stomp.destinations.max)`);
+    throw invalid(
+      'destination',
+      text,
+      `cannot list more than ${destinationsMax} destinations (stomp.destinations.max)`,
+    );
   return [...new Set(parts)].map((part) => destinationOf(part, stated, names));
 }
 

@@ -118,7 +118,10 @@ export class FrameReader {
       return this.#refuse(frame, malformed(`${frame.command} has no empty line after its headers`));
     const length = frame.command === 'SEND' ? frame.headers.get('content-length') : undefined;
     if (length !== undefined && !/^ *\d+ *$/.test(length))
-      return this.#refuse(frame, malformed(`the header 'content-length' is ${quoted(length)}, but must be a number of bytes`));
+      return this.#refuse(
+        frame,
+        malformed(`the header 'content-length' is ${quoted(length)}, but must be a number of bytes`),
+      );
     this.#length = length === undefined ? -1 : Number(length);
     if (this.#length > this.#bodyBytesMax) return this.#refuseBody(frame);
     this.#frame = frame;
@@ -135,7 +138,8 @@ export class FrameReader {
       return end;
     }
     if (chunk[end] !== NUL) {
-      const text = "the body is longer than the 'content-length' header specifies: the header counts bytes, not characters";
+      const text =
+        "the body is longer than the 'content-length' header specifies: the header counts bytes, not characters";
       return this.#refuse(frame, malformed(text));
     }
     frame.body = this.#whole(chunk.subarray(start, end));
@@ -206,7 +210,9 @@ function readHead(head: Buffer, version: Version | null, headersMax: number): Fr
       if ((name.includes('\ufffd') || value.includes('\ufffd')) && !isUtf8(head.subarray(start, end)))
         frame.problem ??= malformed(`the header ${quoted(name)} is not valid UTF-8`);
     } else if (end > start)
-      frame.problem ??= malformed(`the header ${quoted(head.toString('utf8', start, end))} must have the form NAME:VALUE`);
+      frame.problem ??= malformed(
+        `the header ${quoted(head.toString('utf8', start, end))} must have the form NAME:VALUE`,
+      );
   }
   frame.heldBytes += head.length + headers.size * headerBytes;
   return frame;

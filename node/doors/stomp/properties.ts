@@ -103,7 +103,10 @@ function propertyValue(property: keyof MessageProperties, text: string): string 
 function takeDelay(headers: Headers, now: number): number {
   for (const name of ['AMQ_SCHEDULED_REPEAT', 'AMQ_SCHEDULED_CRON'])
     if (!['', '0'].includes(headers.get(name) ?? ''))
-      throw new BrokerError('not-implemented', `the header '${name}' is not supported: a message can be delayed, but not scheduled repeatedly`);
+      throw new BrokerError(
+        'not-implemented',
+        `the header '${name}' is not supported: a message can be delayed, but not scheduled repeatedly`,
+      );
   const [delay, classicTime, artemisTime] = ['AMQ_SCHEDULED_DELAY', ...timeHeaders].map((name) => {
     const value = integerIn(headers, name, 0);
     headers.delete(name);

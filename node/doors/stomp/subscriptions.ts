@@ -166,7 +166,11 @@ export class Subscriptions {
     const named = areTopics ? asked : null;
     const durable = named !== null || isDurable(headers);
     if (asked !== null && !durable)
-      throw invalid('destination', headers.get('destination')!, 'a subscription name makes only topic subscriptions durable: add durable:true');
+      throw invalid(
+        'destination',
+        headers.get('destination')!,
+        'a subscription name makes only topic subscriptions durable: add durable:true',
+      );
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
     const keys = all.map(({ key }) => key).join();
@@ -189,7 +193,8 @@ export class Subscriptions {
     }
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
-      const text = 'too many subscriptions can match the same message (stomp.overlap.max), so this subscription needs a queue, which the user does not have permission to declare';
+      const text =
+        'too many subscriptions can match the same message (stomp.overlap.max), so this subscription needs a queue, which the user does not have permission to declare';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -323,7 +328,8 @@ export class Subscriptions {
   withTemporary(name: string, then: (queue: string) => void): void {
     const known = this.temporaryQueue(name);
     if (known !== undefined) return then(known);
-    if (this.#running.has(name)) throw invalid('reply-to', name, 'a subscription to a different destination already uses that id');
+    if (this.#running.has(name))
+      throw invalid('reply-to', name, 'a subscription to a different destination already uses that id');
     const subscription = this.#deliveries.open(name, name, 'auto', false);
     this.#running.set(name, { subscription, text: name, queue: null, isChosen: false });
     this.#attachTemporary(subscription, name, consumerTerms(noHeaders, 0), () => {
@@ -362,7 +368,11 @@ export class Subscriptions {
     const name = headers.get('id') ?? headers.get('destination') ?? named ?? required(frame, 'id');
     const running = this.#running.get(name) ?? (headers.has('id') ? undefined : this.#subscribedTo(name));
     if (running === undefined && named === null && isDurable(headers))
-      throw invalid('id', name, 'this connection has no such subscription: to delete a durable subscription, SUBSCRIBE to it first');
+      throw invalid(
+        'id',
+        name,
+        'this connection has no such subscription: to delete a durable subscription, SUBSCRIBE to it first',
+      );
     const isKept = running?.isChosen === true && headers.get('x-queue-name') !== running.queue;
     const queue = named ?? (isDurable(headers) && !isKept ? running!.queue : null);
     const deleteQueue = () => {

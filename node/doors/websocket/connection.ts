@@ -260,7 +260,8 @@ export class WebSocketConnection implements Connection, Sender {
   }
 
   fail(): void {
-    const reason = 'a large message arrived too slowly while other messages were waiting (websocket.assembly.bytes.max)';
+    const reason =
+      'a large message arrived too slowly while other messages were waiting (websocket.assembly.bytes.max)';
     this.#refuse(CloseCode.tryAgainLater, reason);
   }
 

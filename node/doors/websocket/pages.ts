@@ -27,7 +27,10 @@ export function guardOf(headers: IncomingHttpHeaders, rules: PageRules): LoginGu
   const isLocal = isOwn && isLocalName(headers) && URL.canParse(origin) && isLocalName({ host: new URL(origin).host });
   const page = origin.slice(0, shownLengthMax);
   const refuse = (how: string) =>
-    new BrokerError('login-refused', `the web page '${page}' is not allowed to log in ${how}: add it to websocket.origins`);
+    new BrokerError(
+      'login-refused',
+      `the web page '${page}' is not allowed to log in ${how}: add it to websocket.origins`,
+    );
   return {
     refusal({ user }, hasPassword) {
       if (!isLocal && rules.isLocalUser(user)) return refuse('as this user');

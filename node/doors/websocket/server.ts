@@ -93,7 +93,11 @@ class Upgrades implements HttpUpgrades {
     const { socket, headers } = request;
     const phase = this.#node.phase();
     if (this.#serving === null || phase !== 'running')
-      return refuse(socket, [503, phase, `this node is ${phase} and is not accepting clients: try again, or connect to another node`]);
+      return refuse(socket, [
+        503,
+        phase,
+        `this node is ${phase} and is not accepting clients: try again, or connect to another node`,
+      ]);
     const { targets, pages } = this.#serving;
     const offered = (headers['sec-websocket-protocol'] ?? '').split(',').map((name) => name.trim());
     const known = targets.flatMap(({ subprotocols }) => subprotocols);
@@ -133,7 +137,11 @@ class Upgrades implements HttpUpgrades {
       if (socket.getPeerX509Certificate() !== undefined)
         return [403, 'access-refused', `the client certificate was rejected: ${socket.authorizationError}`];
       if (this.#settings['tls.clients'] === 'required')
-        return [403, 'access-refused', 'a client certificate is required (tls.clients): connect to websocket.tls.port and present one'];
+        return [
+          403,
+          'access-refused',
+          'a client certificate is required (tls.clients): connect to websocket.tls.port and present one',
+        ];
     }
     // The parent of several processes counts connections by their port, so each process keeps to its share.
     if (listener.clients.size < Math.ceil(listener.connectionsMax / (1 + this.#node.others().length))) return null;

@@ -284,7 +284,10 @@ describe('a node that a member of another cluster calls', () => {
     );
     await caller.start();
     await clock.run(100);
-    expect([caller.isUp(1), refusals]).toEqual([false, ['rejected by the peer: the nodes belong to different clusters']]);
+    expect([caller.isUp(1), refusals]).toEqual([
+      false,
+      ['rejected by the peer: the nodes belong to different clusters'],
+    ]);
     return cluster.node(1).fatal;
   }
 

@@ -90,7 +90,8 @@ test('a replica moves to a new node', async () => {
     }
   }
   await cluster.join(1);
-  const hasMoved = () => cluster.nodes.some(({ logs }) => logs.some(({ event }) => event.includes('has moved to another node')));
+  const hasMoved = () =>
+    cluster.nodes.some(({ logs }) => logs.some(({ event }) => event.includes('has moved to another node')));
   expect(await cluster.until(hasMoved, 60_000)).toBe(true);
   await cluster.clock.run(500);
   expect([...answers]).toEqual(['there']);

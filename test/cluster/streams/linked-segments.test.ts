@@ -115,7 +115,10 @@ it('keep their links while they are set aside, or still read', async () => {
   const [second, third] = [ids[1]!, ids[2]!];
   const link = disk.paths().find(({ path }) => path.includes(`${group}-1.1.`))!;
   disk.put(link.path, null);
-  expect([await recordsOf(segments, first, busy), damaged]).toEqual([null, ['a log file that contains records of the segment is missing']]);
+  expect([await recordsOf(segments, first, busy), damaged]).toEqual([
+    null,
+    ['a log file that contains records of the segment is missing'],
+  ]);
   await segments.eachBlock(second, async () => {
     await segments.write(second, async () => {});
     expect([...segments.spentLinks()]).toEqual([]);

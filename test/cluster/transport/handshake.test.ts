@@ -143,7 +143,12 @@ describe('handshake', () => {
       for (const side of [createAcceptHandshake(party(2)), dialler(party(1))]) {
         const step = side.receive(Buffer.from(garbage, 'latin1'));
         if (garbage === 'W') expect(step.kind).toBe('wait');
-        else expect(step).toEqual({ kind: 'refused', reason: 'the remote side does not use the Warren peer protocol', bytes: null });
+        else
+          expect(step).toEqual({
+            kind: 'refused',
+            reason: 'the remote side does not use the Warren peer protocol',
+            bytes: null,
+          });
       }
     const header = Buffer.from('WRRN\x01\xff\xff', 'latin1');
     expect(createAcceptHandshake(party(2)).receive(header).kind).toBe('refused');

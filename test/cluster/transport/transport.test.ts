@@ -657,7 +657,10 @@ describe('transport: identity', () => {
     expect(closed).toEqual([0]);
     clock.advance(600);
     expect(closed).toEqual([0, 1]);
-    expect(a.refusals).toEqual(['127.0.0.1 the remote side does not use the Warren peer protocol', '127.0.0.1 the handshake timed out']);
+    expect(a.refusals).toEqual([
+      '127.0.0.1 the remote side does not use the Warren peer protocol',
+      '127.0.0.1 the handshake timed out',
+    ]);
     for (let i = 2; i < 72; i++) dial(i, '');
     clock.advance(10);
     expect(closed).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);

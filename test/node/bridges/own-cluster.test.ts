@@ -52,7 +52,10 @@ describe('a shovel whose URI leads to its own cluster', () => {
     await world.publish(['a']);
     await world.shovel({ [field]: 'amqp://own.test', 'dest-queue': undefined, 'dest-exchange': 'loop' });
     await world.run(4_000);
-    expect([world.state('far').ready, world.status()!.reason]).toEqual([0, expect.stringContaining('would be routed back')]);
+    expect([world.state('far').ready, world.status()!.reason]).toEqual([
+      0,
+      expect.stringContaining('would be routed back'),
+    ]);
     await client.ask((reply) => client.channel.unbind(bindingOf('q'), reply));
     await world.run(6_000);
     expect(await world.bodies('far')).toEqual(['a']);

@@ -54,7 +54,9 @@ describe('declareQueue', () => {
   });
 
   it('refuses an option that would have no effect', async () => {
-    await expect(client.declareQueue('urgent', { maxPriority: 5 } as object)).rejects.toThrow('unknown option maxPriority');
+    await expect(client.declareQueue('urgent', { maxPriority: 5 } as object)).rejects.toThrow(
+      'unknown option maxPriority',
+    );
   });
 
   it('asks another node when one gives no answer', async () => {

@@ -80,7 +80,9 @@ describe('settings', () => {
     expect(error({ flags: ['--cluster.join=a:1', ...secret] })).toContain('node.name');
     expect(error({ flags: [...joins, '--node.number=4', ...secret] })).toContain('node.number');
     expect(error({ flags: [...joins, '--cluster.nodes=4=n4@h:1', ...secret] })).toContain('cluster.join');
-    expect(error({ flags: [...joins, '--peer.host=0.0.0.0', ...secret] })).toContain('other nodes cannot connect to 0.0.0.0');
+    expect(error({ flags: [...joins, '--peer.host=0.0.0.0', ...secret] })).toContain(
+      'other nodes cannot connect to 0.0.0.0',
+    );
     expect(error({ flags: ['--node.name=n4', '--cluster.join=a:70000', ...secret] })).toContain(
       'ports from 1 to 65535',
     );
@@ -281,7 +283,10 @@ describe('an error names the key, the value, what is allowed, and the source', (
     [{ flags: ['--amqp.host', ''] }, 'amqp.host = "" (flag --amqp.host): must be at least one address'],
     [{ flags: ['--amqp.host', 'a b'] }, 'amqp.host = "a b"'],
     [{ file: 'amqp.prot = 1' }, 'unknown key "amqp.prot" (node.conf line 1): did you mean amqp.port?'],
-    [{ file: 'amqp.colour = red' }, 'unknown key "amqp.colour" (node.conf line 1): similar keys are amqp.host, amqp.port,'],
+    [
+      { file: 'amqp.colour = red' },
+      'unknown key "amqp.colour" (node.conf line 1): similar keys are amqp.host, amqp.port,',
+    ],
     [{ environment: { WARREN_AMQP_PROT: '1' } }, 'unknown key "amqp.prot" (environment variable WARREN_AMQP_PROT)'],
     [{ flags: ['--colour', 'red'] }, 'unknown key "colour" (flag --colour): "warren node --help all" lists all keys'],
     [{ flags: ['--constructor', 'x'] }, 'unknown key "constructor"'],

@@ -208,7 +208,8 @@ describe('files with secrets', () => {
       const result = readConfig({ flags: ['--config', config, '--peer.tls.key.file', key], environment });
       return result.ok ? result.notes.map(({ text }) => text) : [result.error];
     };
-    const warning = 'files that contain secrets are readable by all users of this machine. To fix this, run: chmod o-rwx';
+    const warning =
+      'files that contain secrets are readable by all users of this machine. To fix this, run: chmod o-rwx';
     expect(told()).toEqual([`${warning} '${secret}' ${key}`]);
     write('node.conf', `encryption.key = ${'ab'.repeat(32)}`);
     expect(told()).toEqual([`${warning} '${secret}' ${config} ${key}`]);

@@ -47,12 +47,20 @@ describe('a queue is stricter here', () => {
     [refusing, { 'max-length': 5 }, "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker"],
     [letters, {}, "dead-letter-exchange is not set on Warren, but 'x' on the source broker"],
     [letters, { 'dead-letter-exchange': '' }, "dead-letter-exchange is '' on Warren, but 'x' on the source broker"],
-    [letters, { ...letters, 'dead-letter-routing-key': 'k' }, "dead-letter-routing-key is 'k' on Warren, but not set on the source broker"],
+    [
+      letters,
+      { ...letters, 'dead-letter-routing-key': 'k' },
+      "dead-letter-routing-key is 'k' on Warren, but not set on the source broker",
+    ],
     [letters, letters, null],
     [{ 'max-length': 5 }, { 'max-length': 5, overflow: 'drop-head' }, null],
     [safe, safe, null],
     [safe, letters, "dead-letter-strategy is not set on Warren, but 'at-least-once' on the source broker"],
-    [safe, { ...safe, overflow: 'drop-head' }, "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker"],
+    [
+      safe,
+      { ...safe, overflow: 'drop-head' },
+      "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker",
+    ],
     [{}, letters, null],
   ])('with %j there and %j here: %s', (there, here, expected) => {
     expect(stricterSettingOf(withPolicy(there), withPolicy(here))).toBe(expected);
@@ -82,11 +90,15 @@ describe('a queue is stricter here', () => {
 
   it('by the age of records, if it is a stream', () => {
     const [stream, aging] = [{ ...queue, type: 'stream' }, withPolicy({ 'max-age': '1s' })];
-    expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe("max-age is '1s' on Warren, but not on the source broker");
+    expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe(
+      "max-age is '1s' on Warren, but not on the source broker",
+    );
     expect(stricterSettingOf(queue, aging)).toBeNull();
   });
 
   it('by an argument too', () => {
-    expect(stricterSettingOf(queue, { ...queue, arguments: { 'x-max-length': 1 } })).toContain('max-length is 1 on Warren');
+    expect(stricterSettingOf(queue, { ...queue, arguments: { 'x-max-length': 1 } })).toContain(
+      'max-length is 1 on Warren',
+    );
   });
 });

@@ -161,5 +161,8 @@ it('a file without a list is refused by its name', () => {
   const { cert, key } = identity('n1');
   const files = { 'tls.certificate.file': cert, 'tls.key.file': key, 'tls.crl.file': cert };
   const read = readTls({ ...defaultSettings(), 'amqp.tls.port': 5671, ...files });
-  expect(read).toMatchObject({ ok: false, error: expect.stringMatching(/^tls.crl.file = .*contains no PEM certificate revocation list/) });
+  expect(read).toMatchObject({
+    ok: false,
+    error: expect.stringMatching(/^tls.crl.file = .*contains no PEM certificate revocation list/),
+  });
 });

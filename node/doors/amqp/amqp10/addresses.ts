@@ -15,7 +15,8 @@ export function addressOf(text: string, names: KnownNames, capabilities: readonl
   const stated = destinationTypes.findLast((type) => capabilities.includes(type)) ?? null;
   const address = readAddress(text, stated, names);
   if (typeof address !== 'string' && address.kind !== 'temporary') return address;
-  const problem = typeof address === 'string' ? address : 'is a STOMP temporary destination: attach a dynamic link instead';
+  const problem =
+    typeof address === 'string' ? address : 'is a STOMP temporary destination: attach a dynamic link instead';
   throw invalidField(`the address '${text.slice(0, 200)}' ${problem}`);
 }
 

@@ -195,7 +195,11 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     if (took >= Slow.millisecondsMin && this.stage === 'running')
       this.#host.rest(Math.min(took, Slow.restMillisecondsMax));
     if (this.heldBytes > this.options.assemblyBytesMax)
-      this.fail(limitExceeded("the connection's incomplete messages and open transactions are too large (amqp.assembly.bytes.max)"));
+      this.fail(
+        limitExceeded(
+          "the connection's incomplete messages and open transactions are too large (amqp.assembly.bytes.max)",
+        ),
+      );
   }
 
   header(bytes: Buffer): void {
@@ -348,7 +352,10 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       const refused = outcome.ok ? this.#broker!.renew(outcome.value) : outcome.error;
       if (refused === null) reply({ ok: true, value: undefined });
       else
-        this.#close(new BrokerError('access-refused', "the new token was rejected: see the node's log for the reason"), refused);
+        this.#close(
+          new BrokerError('access-refused', "the new token was rejected: see the node's log for the reason"),
+          refused,
+        );
     });
   }
 

@@ -68,7 +68,8 @@ export function readFilters(entries: readonly Entry[], host: SessionHost, consum
     else if (name !== selector && name !== noLocal) continue;
     known.set(name, [key, filter]);
   }
-  if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} cannot be combined with selectors or property filters`);
+  if (known.has(sql) && tests.length > 1)
+    throw invalidField(`${sql} cannot be combined with selectors or property filters`);
   const first = [...known.keys()].find((name) => name !== selector && name !== noLocal);
   return {
     streamFeature: first && `the filter ${first}`,

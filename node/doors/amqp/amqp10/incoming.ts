@@ -165,7 +165,9 @@ export class Incoming implements Role {
 
 /** Returns the transaction of a transfer frame, or null. */
 export const transactionIn = (transfer: Fields): string | null =>
-  transfer.value(7) === null ? null : transactionOf(readComposite(transfer.value(7), 'the state in the transfer frame'));
+  transfer.value(7) === null
+    ? null
+    : transactionOf(readComposite(transfer.value(7), 'the state in the transfer frame'));
 
 export const transactionOf = (state: Fields): string | null =>
   state.kind === 'transactional-state' ? (state.binary(0, 'txn-id')?.toString('latin1') ?? '') : null;

@@ -80,6 +80,9 @@ export class OpenTransactions {
   find(id: string): Transaction {
     const found = this.byId.get(id);
     if (found !== undefined) return found;
-    throw new ProtocolError('transaction:unknown-id', 'the txn-id does not match an open transaction on this connection');
+    throw new ProtocolError(
+      'transaction:unknown-id',
+      'the txn-id does not match an open transaction on this connection',
+    );
   }
 }

@@ -242,7 +242,8 @@ function publicationFor(destination: Destination, message: ReceivedMessage, mand
   const { address, publication } = destination;
   const routingKey = address.key ?? message.text('subject') ?? '';
   if (publication?.routingKey === routingKey && publication.mandatory === mandatory) return publication;
-  if (!isShort(routingKey)) throw invalidField('the subject is used as the routing key, so it cannot be longer than 255 bytes');
+  if (!isShort(routingKey))
+    throw invalidField('the subject is used as the routing key, so it cannot be longer than 255 bytes');
   return (destination.publication = publicationOf(address.exchange, routingKey, mandatory));
 }
 

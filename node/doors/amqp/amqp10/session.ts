@@ -130,7 +130,10 @@ export class Session implements LinkHost, ChannelEvents {
       // The client has not seen the detach yet.
       const transaction = transactionIn(fields);
       if (transaction !== null)
-        this.transactions.doom('nothing was committed: a message was sent on a link that has been detached', transaction);
+        this.transactions.doom(
+          'nothing was committed: a message was sent on a link that has been detached',
+          transaction,
+        );
       return;
     }
     if (link.stage !== 'attached' || !(role instanceof Incoming))
@@ -178,11 +181,14 @@ export class Session implements LinkHost, ChannelEvents {
 
   #giveRole(link: Link, attach: Fields): void {
     if (attach.map(Attach.unsettled, 'unsettled').length > 0)
-      throw notImplemented('the unsettled field in the attach frame must be empty: deliveries cannot be resumed on a new link');
+      throw notImplemented(
+        'the unsettled field in the attach frame must be empty: deliveries cannot be resumed on a new link',
+      );
     const side = link.isOutgoing ? 'source' : 'target';
     const terminus = readComposite(attach.value(Attach[side]) ?? composite(side), `the ${side} in the attach frame`);
     if (terminus.kind === 'coordinator' && !link.isOutgoing) return this.transactions.attachCoordinator(link, attach);
-    if (terminus.kind !== side) throw invalidField(`the ${side} in the attach frame has the wrong type ${terminus.kind}`);
+    if (terminus.kind !== side)
+      throw invalidField(`the ${side} in the attach frame has the wrong type ${terminus.kind}`);
     if (terminus.text(0, 'address') === managementAddress) return this.#pairOf(link.name).attach(link, attach);
     if (!link.isOutgoing) return attachPublisher(link, attach, terminus, this.transactions, this.#outcomes);
     const consumer = new Consumer(link, attach, this.#deliveries, this.#consumers);

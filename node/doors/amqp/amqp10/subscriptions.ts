@@ -99,7 +99,9 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const name = queueOf(link, subscription);
   const binding = bindingOf(link, subscription, name);
   const differs = () =>
-    link.fail(inUse(`the subscription in queue '${name}' has consumers with a different topic, selector or noLocal setting`));
+    link.fail(
+      inUse(`the subscription in queue '${name}' has consumers with a different topic, selector or noLocal setting`),
+    );
   // Of two clients that make the subscription at once, the first binding stays.
   const compare: Reply<readonly Binding[]> = (outcome) => {
     if (!outcome.ok) return reply(outcome);

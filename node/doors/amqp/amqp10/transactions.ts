@@ -184,7 +184,9 @@ export class Transactions implements Participant {
       throw notImplemented('only local transactions are supported: remove the global-id from declare');
     const { transactionsMax } = this.#host.connection.options;
     if (this.declared.size >= transactionsMax)
-      throw limitExceeded(`the session has reached its limit of ${transactionsMax} open transactions (amqp.transactions.max)`);
+      throw limitExceeded(
+        `the session has reached its limit of ${transactionsMax} open transactions (amqp.transactions.max)`,
+      );
     const transaction = this.#host.connection.transactions.declare(coordinator, this);
     this.#hasDeclared = true;
     return composite('declared', Buffer.from(transaction.id));

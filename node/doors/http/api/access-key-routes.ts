@@ -25,7 +25,8 @@ export function accessKeyRoutes(context: Context, sealer: KeySealer): Route[] {
       'POST',
       'users/:user/access-keys',
       {
-        about: 'Creates an access key for Amazon SQS clients. The response contains the `secret`, which is never shown again.',
+        about:
+          'Creates an access key for Amazon SQS clients. The response contains the `secret`, which is never shown again.',
         answers: { 201: CreatedAccessKey },
       },
       async (request, { user }) => {

@@ -39,7 +39,9 @@ export function describeUser({ name, password, tags, limits }: UserRecord): User
 }
 
 export const userBody = f.object({
-  password: f.optional(f.about(f.text, 'The password. If neither a password nor a hash is given, the user is left without a password.')),
+  password: f.optional(
+    f.about(f.text, 'The password. If neither a password nor a hash is given, the user is left without a password.'),
+  ),
   password_hash: f.nullish(f.about(f.text, 'A password hash, as an alternative to `password`.')),
   hashing_algorithm: f.unchecked({ type: 'string', description: 'The algorithm that produced `password_hash`.' }),
   scram: f.optional(f.about(f.boolean, 'If true, Kafka clients can log in as this user with SCRAM.'), false),
@@ -58,7 +60,8 @@ export async function readUser(
   rules: PasswordRules,
 ): Promise<{ readonly password: Password | null; readonly tags: readonly string[] }> {
   const { password, password_hash: hash, hashing_algorithm: algorithm, scram, tags } = given;
-  if (scram && password === undefined) throw badRequest(`${what}.scram requires a password, because the SCRAM keys are derived from it`);
+  if (scram && password === undefined)
+    throw badRequest(`${what}.scram requires a password, because the SCRAM keys are derived from it`);
   if (password !== undefined && typeof hash === 'string')
     throw badRequest(`${what} has both password and password_hash: specify only one of them`);
   // With an empty password, logins with a password fail, as in RabbitMQ. Such a user logs in by certificate.
@@ -219,8 +222,11 @@ export function accessRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'topic-permissions', listing('Lists the topic permissions of all users.', TopicPermission), ({ query }) =>
-      permissions<TopicPermission>(access().topicPermissions(), query),
+    route(
+      'GET',
+      'topic-permissions',
+      listing('Lists the topic permissions of all users.', TopicPermission),
+      ({ query }) => permissions<TopicPermission>(access().topicPermissions(), query),
     ),
     route(
       'GET',
@@ -237,7 +243,12 @@ export function accessRoutes(context: Context): Route[] {
     route(
       'PUT',
       'topic-permissions/:vhost/:user',
-      { about: "Sets a user's topic permissions, which restrict the routing keys that the user can use on a topic exchange.", body: topicPermissionBody, answers: whenSet },
+      {
+        about:
+          "Sets a user's topic permissions, which restrict the routing keys that the user can use on a topic exchange.",
+        body: topicPermissionBody,
+        answers: whenSet,
+      },
       async (request, names) => {
         const { name } = user(names.user);
         const vhost = context.admin.vhost(names.vhost);
@@ -281,8 +292,11 @@ export function accessRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'user-limits', { about: 'Lists the limits of all users.', answers: { 200: arrayOf(LimitsOfUser) } }, () =>
-      ok(limited(access().users())),
+    route(
+      'GET',
+      'user-limits',
+      { about: 'Lists the limits of all users.', answers: { 200: arrayOf(LimitsOfUser) } },
+      () => ok(limited(access().users())),
     ),
     route(
       'GET',

@@ -28,7 +28,8 @@ export function auditRoutes(context: Context): Route[] {
       'GET',
       'audit',
       {
-        about: 'Lists audit log entries, newest first. Each entry has the user, the action, the client address and the result.',
+        about:
+          'Lists audit log entries, newest first. Each entry has the user, the action, the client address and the result.',
         query: parameters,
         answers: { 200: AuditLog },
       },
@@ -38,10 +39,16 @@ export function auditRoutes(context: Context): Route[] {
         const kept = answers.flatMap(({ value }) => (value === null ? [] : [value as readonly AuditLine[]]));
         if (kept.length === 0 && missing.length > 0) {
           const nodes = missing.map(({ node }) => node).join(', ');
-          throw new BrokerError('unavailable', `nodes that may have an audit log are not responding (${nodes}): try again`);
+          throw new BrokerError(
+            'unavailable',
+            `nodes that may have an audit log are not responding (${nodes}): try again`,
+          );
         }
         if (kept.length === 0)
-          throw new BrokerError('not-found', 'the audit log is disabled on all nodes: set audit.bytes.max to enable it');
+          throw new BrokerError(
+            'not-found',
+            'the audit log is disabled on all nodes: set audit.bytes.max to enable it',
+          );
         const entries = kept.flat().sort((a, b) => b.at - a.at);
         const items = entries.slice(0, filter.limit).map(({ at, remoteAddress, ...rest }) => ({
           time: new Date(at).toISOString(),
@@ -61,7 +68,8 @@ function readFilter(query: f.Values<typeof parameters>): AuditFilter {
     const value = query[name];
     if (value === undefined) return {};
     const at = readTime(value, Date.now());
-    if (typeof at !== 'number') throw badRequest(`${name} is '${value}', ${at === null ? `but must be ${timesAllowed}` : `and ${at}`}`);
+    if (typeof at !== 'number')
+      throw badRequest(`${name} is '${value}', ${at === null ? `but must be ${timesAllowed}` : `and ${at}`}`);
     return { [name]: at };
   };
   return {

@@ -97,8 +97,11 @@ export function bindingRoutes(context: Context): Route[] {
         throw new BrokerError('not-found', `no binding '${names.key}' from '${names.source}' to '${names.name}'`);
       };
       return [
-        route('GET', path, listing(`Lists the bindings between an exchange and ${article}.`, Binding), async (request, names) =>
-          answer(request, await between(names)),
+        route(
+          'GET',
+          path,
+          listing(`Lists the bindings between an exchange and ${article}.`, Binding),
+          async (request, names) => answer(request, await between(names)),
         ),
         route(
           'POST',
@@ -108,7 +111,9 @@ export function bindingRoutes(context: Context): Route[] {
             body: bindingBody,
             bodyName: 'binding',
             answers: { 201: null },
-            answerHeaders: { location: 'The relative URL of the new binding, which consists of its destination and its key.' },
+            answerHeaders: {
+              location: 'The relative URL of the new binding, which consists of its destination and its key.',
+            },
           },
           async (request, { vhost, source, name }) => {
             const given = await request.body();

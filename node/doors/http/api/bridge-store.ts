@@ -177,10 +177,14 @@ export class BridgeStore {
         `${what}.user is missing, and '${author.user}' is not a user stored in the cluster: an administrator must specify the user`,
       );
     if (user !== self && !isAdministrator)
-      throw new BrokerError('not-authorised', `${what}.user: only an administrator can specify another user; omit this field`);
+      throw new BrokerError(
+        'not-authorised',
+        `${what}.user: only an administrator can specify another user; omit this field`,
+      );
     const stored = this.open(this.find(bridge));
     const isForeign = stored !== null && !isAdministrator && stored.userUid !== author.uid;
-    const none = 'the cluster has no stored value for it (exports include secrets only with --secrets or ?secrets=true)';
+    const none =
+      'the cluster has no stored value for it (exports include secrets only with --secrets or ?secrets=true)';
     const kept = isForeign ? `the ${component} belongs to another user` : (stored?.definition ?? none);
     const definition = kind.read({ ...given, user }, what, kept);
     const fixed = stored === null ? undefined : kind.fixedField?.(bridge, stored.definition, definition);

@@ -60,9 +60,12 @@ const readLocalUris = (uris: readonly unknown[], user: unknown, what: string): s
     const local = localUri(uri);
     if (local === null)
       throw badRequest(`${what} mixes URIs with and without a host: all URIs in a list must refer to the same broker`);
-    if (local.vhost !== localUri(uris[0])!.vhost) throw badRequest(`${what} refers to more than one vhost: use the same vhost in all URIs`);
+    if (local.vhost !== localUri(uris[0])!.vhost)
+      throw badRequest(`${what} refers to more than one vhost: use the same vhost in all URIs`);
     if ((local.user ?? user) !== user)
-      throw badRequest(`${what} contains a different user, but a shovel or upstream runs as a single user: remove the user from the URI`);
+      throw badRequest(
+        `${what} contains a different user, but a shovel or upstream runs as a single user: remove the user from the URI`,
+      );
     return withQueryPassword(uri as string, '').replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@');
   });
 

@@ -39,7 +39,11 @@ const partialList = <Row extends f.Schema>(about: string, row: Row) => ({
   ...listing(about, row),
   answerHeaders: { [missingHeader]: 'The nodes that did not respond. Present only if the list is incomplete.' },
 });
-const closing = (about: string) => ({ about, headers: { 'x-reason': 'The reason for closing, which is sent to the client.' }, answers: whenDone });
+const closing = (about: string) => ({
+  about,
+  headers: { 'x-reason': 'The reason for closing, which is sent to the client.' },
+  answers: whenDone,
+});
 
 interface Found<Row> {
   readonly rows: readonly Row[];
@@ -78,10 +82,15 @@ export function clientRoutes(context: Context): Route[] {
         return listed(request, { list: 'connections', user });
       },
     ),
-    route('DELETE', 'connections/username/:user', closing("Closes all of a user's connections."), (request, { user }) => {
-      ownOr('administrator', request, { user });
-      return close(context, { user }, request);
-    }),
+    route(
+      'DELETE',
+      'connections/username/:user',
+      closing("Closes all of a user's connections."),
+      (request, { user }) => {
+        ownOr('administrator', request, { user });
+        return close(context, { user }, request);
+      },
+    ),
     route(
       'GET',
       'connections/:connection/channels',
@@ -114,14 +123,20 @@ export function clientRoutes(context: Context): Route[] {
         return ok({ ...row, consumer_details: its });
       },
     ),
-    route('GET', 'vhosts/:vhost/channels', partialList('Lists the channels in a virtual host.', Channel), (request, { vhost }) =>
-      listed(request, { list: 'channels', vhost: context.admin.vhost(vhost) }),
+    route(
+      'GET',
+      'vhosts/:vhost/channels',
+      partialList('Lists the channels in a virtual host.', Channel),
+      (request, { vhost }) => listed(request, { list: 'channels', vhost: context.admin.vhost(vhost) }),
     ),
     route('GET', 'consumers', partialList('Lists the consumers of all queues.', Consumer), (request) =>
       listed(request, { list: 'consumers' }),
     ),
-    route('GET', 'consumers/:vhost', partialList('Lists the consumers in a virtual host.', Consumer), (request, { vhost }) =>
-      listed(request, { list: 'consumers', vhost: context.admin.vhost(vhost) }),
+    route(
+      'GET',
+      'consumers/:vhost',
+      partialList('Lists the consumers in a virtual host.', Consumer),
+      (request, { vhost }) => listed(request, { list: 'consumers', vhost: context.admin.vhost(vhost) }),
     ),
   ];
 }

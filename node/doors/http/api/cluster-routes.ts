@@ -77,7 +77,8 @@ export function clusterRoutes(context: Context): Route[] {
       async (_, { node }) => {
         const nodes = figuresByNode(admin.status(), await statistics.figures());
         const found = [...nodes.values()].find(({ name }) => name === node || `rabbit@${name}` === node);
-        if (found === undefined) throw new BrokerError('not-found', `node '${node}' does not exist or is not responding`);
+        if (found === undefined)
+          throw new BrokerError('not-found', `node '${node}' does not exist or is not responding`);
         return ok({ memory: describeMemory(found) });
       },
     ),
@@ -94,7 +95,10 @@ function replicationRoutes({ admin }: Context): Route[] {
     route(
       'GET',
       'replication',
-      { about: 'Returns the replication factor and the number of shards that do not have that number of replicas yet.', answers },
+      {
+        about: 'Returns the replication factor and the number of shards that do not have that number of replicas yet.',
+        answers,
+      },
       describe,
     ),
     route(

@@ -17,7 +17,12 @@ import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
 
-const protocol = f.optional(f.about(f.oneOf('kafka', 'amqp'), 'Selects the Kafka consumer group or the named AMQP reader when both have the same name.'));
+const protocol = f.optional(
+  f.about(
+    f.oneOf('kafka', 'amqp'),
+    'Selects the Kafka consumer group or the named AMQP reader when both have the same name.',
+  ),
+);
 const moveBody = f.exactObject({
   to: f.about(
     f.unchecked({ anyOf: [{ type: 'string' }, { type: 'integer', format: 'int64' }] }).wrapped,
@@ -64,7 +69,8 @@ export function groupRoutes(context: Context): Route[] {
       'POST',
       'consumer-groups/:vhost/:group/offsets',
       {
-        about: 'Resets the offsets of a named stream reader, or of a consumer group that has no members. Returns the old and new offsets.',
+        about:
+          'Resets the offsets of a named stream reader, or of a consumer group that has no members. Returns the old and new offsets.',
         body: moveBody,
         answers: { 200: arrayOf(MovedOffset) },
       },
@@ -195,9 +201,7 @@ function readTarget(given: unknown): Target {
   if (Object.hasOwn(words, text)) return words[text]!;
   const what = `to is ${JSON.stringify(given)}`;
   if (/^-\d+$/.test(text))
-    throw badRequest(
-      `${what}, but a negative offset is ambiguous: use latest, earliest or an absolute offset`,
-    );
+    throw badRequest(`${what}, but a negative offset is ambiguous: use latest, earliest or an absolute offset`);
   return readPlace(text, what, 'earliest, latest');
 }
 
@@ -236,10 +240,9 @@ async function moveGroup(
     const ofReader = await partsOfReader(context, name, read);
     const isReader = ofReader.length > 0;
     if (isReader && found)
-      throw badRequest(
-        `'${name}' is both a consumer group and a named AMQP reader: set protocol to kafka or amqp`,
-      );
-    if (!isReader && protocol === 'amqp') throw new BrokerError('not-found', `no named reader '${name}' has a stored offset in the selected streams`);
+      throw badRequest(`'${name}' is both a consumer group and a named AMQP reader: set protocol to kafka or amqp`);
+    if (!isReader && protocol === 'amqp')
+      throw new BrokerError('not-found', `no named reader '${name}' has a stored offset in the selected streams`);
     const other = isReader || found || protocol === 'kafka' ? null : await ofRedis(context, vhost, name);
     if (other !== null) throw other;
     if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);

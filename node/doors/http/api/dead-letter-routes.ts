@@ -43,13 +43,24 @@ type Group = { -readonly [Name in keyof DeadLetters]: DeadLetters[Name] };
 
 const moveBody = f.object({
   count: f.optional(f.wholeNumber(1, movedMax), 1),
-  to: f.unchecked({ type: 'string', description: 'The destination queue. By default, each dead letter is sent back to its source queue.' }),
+  to: f.unchecked({
+    type: 'string',
+    description: 'The destination queue. By default, each dead letter is sent back to its source queue.',
+  }),
   from_queue: f.unchecked({ type: 'string', description: 'Moves only the dead letters that came from this queue.' }),
-  reason: f.unchecked({ type: 'string', description: 'Moves only the messages that were dead-lettered for this reason.' }),
+  reason: f.unchecked({
+    type: 'string',
+    description: 'Moves only the messages that were dead-lettered for this reason.',
+  }),
 });
 
 const redriveBody = f.object({
-  to: f.nullish(f.about(f.nonEmpty('must be the name of a queue'), 'The destination queue for all messages. By default, each dead letter is sent back to its source queue.')),
+  to: f.nullish(
+    f.about(
+      f.nonEmpty('must be the name of a queue'),
+      'The destination queue for all messages. By default, each dead letter is sent back to its source queue.',
+    ),
+  ),
   per_second: f.optional(f.wholeNumber(1, redrivePerSecondMax), usualPace),
 });
 
@@ -118,15 +129,20 @@ export function deadLetterRoutes(context: Context): Route[] {
         if (!visibleVhosts(context.admin.metadata.access, request.principal)(vhost))
           throw new BrokerError('not-authorised', `you have no permissions in vhost '${vhost}'`);
         const status = await context.admin.queueStatus(record);
-        if (status === undefined) throw new BrokerError('unavailable', `the shard that stores queue '${queue}' is not responding`);
-        if (status.redrive === undefined) throw new BrokerError('not-found', `no redrive has been started for queue '${queue}'`);
+        if (status === undefined)
+          throw new BrokerError('unavailable', `the shard that stores queue '${queue}' is not responding`);
+        if (status.redrive === undefined)
+          throw new BrokerError('not-found', `no redrive has been started for queue '${queue}'`);
         return ok(describeRedrive(status.redrive));
       },
     ),
     route(
       'DELETE',
       'queues/:vhost/:queue/redrive',
-      { about: "Cancels a queue's redrive. Messages that have already left the queue still reach their destination.", answers: whenDone },
+      {
+        about: "Cancels a queue's redrive. Messages that have already left the queue still reach their destination.",
+        answers: whenDone,
+      },
       async (request, { vhost, queue }) => {
         const { name } = context.queue(vhost, queue);
         await context.admin.as(request, vhost, (client) =>

@@ -37,7 +37,12 @@ const publishBody = f.lenient(
     ...outgoing,
     routing_key: f.optional(f.about(outgoing.routing_key, unlessSeveral)),
     payload: f.optional(f.about(outgoing.payload, unlessSeveral)),
-    messages: f.optional(f.about(f.list(oneMessage, 0, messagesMax, 'objects'), 'A list of messages to publish in order, instead of a single message.')),
+    messages: f.optional(
+      f.about(
+        f.list(oneMessage, 0, messagesMax, 'objects'),
+        'A list of messages to publish in order, instead of a single message.',
+      ),
+    ),
   }),
 );
 
@@ -69,16 +74,20 @@ export function exchangeRoutes(context: Context): Route[] {
         ),
       ),
     ),
-    route('GET', 'exchanges/:vhost', listing('Lists the exchanges in a virtual host.', Exchange), async ({ query }, { vhost }) =>
-      ok(
-        await list(
-          exchangesOf(only(context.admin.vhost(vhost))),
-          exchangeKind(admin, statistics),
-          query,
-          options,
-          turns,
+    route(
+      'GET',
+      'exchanges/:vhost',
+      listing('Lists the exchanges in a virtual host.', Exchange),
+      async ({ query }, { vhost }) =>
+        ok(
+          await list(
+            exchangesOf(only(context.admin.vhost(vhost))),
+            exchangeKind(admin, statistics),
+            query,
+            options,
+            turns,
+          ),
         ),
-      ),
     ),
     route(
       'GET',
@@ -123,10 +132,14 @@ export function exchangeRoutes(context: Context): Route[] {
       'GET',
       'exchanges/:vhost/:exchange/destinations',
       {
-        about: 'Lists the queues that a message would be routed to, before selectors are applied. Nothing is published.',
+        about:
+          'Lists the queues that a message would be routed to, before selectors are applied. Nothing is published.',
         query: {
           routing_key: f.optional(f.shortText, ''),
-          headers: f.optional(f.about(f.text, 'The message headers as JSON, for exchanges that route by headers.'), '{}'),
+          headers: f.optional(
+            f.about(f.text, 'The message headers as JSON, for exchanges that route by headers.'),
+            '{}',
+          ),
         },
         answers: { 200: Destinations },
       },

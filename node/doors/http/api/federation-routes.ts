@@ -50,19 +50,31 @@ export function federationRoutes(context: Context): Route[] {
       links('Lists all [federation](../guides/federation.md) links and their status.'),
       (request) => listed(request, false),
     ),
-    route('GET', 'federation-links/:vhost', links('Lists the federation links in a virtual host.'), (request, { vhost }) =>
-      listed(request, false, vhost),
+    route(
+      'GET',
+      'federation-links/:vhost',
+      links('Lists the federation links in a virtual host.'),
+      (request, { vhost }) => listed(request, false, vhost),
     ),
-    route('GET', 'federation-links/state/down', links('Lists the federation links that are down, blocked or paused.'), (request) =>
-      listed(request, true),
+    route(
+      'GET',
+      'federation-links/state/down',
+      links('Lists the federation links that are down, blocked or paused.'),
+      (request) => listed(request, true),
     ),
-    route('GET', 'federation-links/:vhost/state/down', links('Lists the federation links in a virtual host that are down, blocked or paused.'), (request, { vhost }) =>
-      listed(request, true, vhost),
+    route(
+      'GET',
+      'federation-links/:vhost/state/down',
+      links('Lists the federation links in a virtual host that are down, blocked or paused.'),
+      (request, { vhost }) => listed(request, true, vhost),
     ),
     route(
       'DELETE',
       'federation-links/vhost/:vhost/:id/:node/restart',
-      { about: 'Restarts a federation link and all other links of the same upstream, on whichever node they run.', answers: whenDone },
+      {
+        about: 'Restarts a federation link and all other links of the same upstream, on whichever node they run.',
+        answers: whenDone,
+      },
       async (request, { vhost, id }) => {
         const link = bridges.links().links.find((one) => one.vhost === vhost && idOf(one) === id);
         if (link === undefined) throw new BrokerError('not-found', `no link '${id}' in vhost '${vhost}'`);

@@ -29,7 +29,10 @@ import { badRequest } from '../../http-kit/values.ts';
 const ageMax = 3600;
 
 const ageField = (of: string) =>
-  f.unchecked({ type: 'number', description: `Adds samples of ${of} to the response. The value is the number of seconds of history.` });
+  f.unchecked({
+    type: 'number',
+    description: `Adds samples of ${of} to the response. The value is the number of seconds of history.`,
+  });
 const incrementField = f.unchecked({ type: 'number', description: 'The interval between samples, in seconds.' });
 export const rangeQuery = {
   ...{ lengths_age: ageField('queued messages'), lengths_incr: incrementField },

@@ -41,7 +41,12 @@ const searching = (about: string) => ({
 const matchId = f.matching(/^\d{1,15}-\d{1,15}-\d{1,5}$/, 'must be the id of a match, such as "12-345-0"');
 const replayBody = f.exactObject({
   ids: f.list(matchId, 1, replayedMax, 'ids from a search'),
-  to: f.nullish(f.about(f.text, 'The destination queue for all messages. By default, each dead letter is sent back to its source queue.')),
+  to: f.nullish(
+    f.about(
+      f.text,
+      'The destination queue for all messages. By default, each dead letter is sent back to its source queue.',
+    ),
+  ),
 });
 
 /** Where a search begins. The order of the fields is that of a cursor. */
@@ -56,20 +61,25 @@ export function findRoutes(context: Context): Route[] {
     route(
       'GET',
       'queues/:vhost/:queue/find',
-      searching('[Searches](../guides/queues.md#find-a-message) a queue or stream for messages. Each request searches one part and returns a cursor for the next request.'),
+      searching(
+        '[Searches](../guides/queues.md#find-a-message) a queue or stream for messages. Each request searches one part and returns a cursor for the next request.',
+      ),
       (request, { vhost, queue }) => find(context, request, vhost, 'queue', queue),
     ),
     route(
       'GET',
       'topics/:vhost/:topic/find',
-      searching('Searches all partitions of a topic for records. Each request searches one part and returns a cursor for the next request.'),
+      searching(
+        'Searches all partitions of a topic for records. Each request searches one part and returns a cursor for the next request.',
+      ),
       (request, { vhost, topic }) => find(context, request, vhost, 'topic', topic),
     ),
     route(
       'POST',
       'queues/:vhost/:queue/replay',
       {
-        about: 'Replays dead letters that a [search](../guides/queues.md#find-a-message) found, by sending them back to their source queues.',
+        about:
+          'Replays dead letters that a [search](../guides/queues.md#find-a-message) found, by sending them back to their source queues.',
         body: replayBody,
         answers: { 200: Replayed },
       },
@@ -135,7 +145,8 @@ function readTimes(query: SearchQuery): Pick<Criteria, 'since' | 'until'> {
     const text = query[name];
     if (!text) return null;
     const time = readTime(text, Date.now());
-    if (typeof time !== 'number') throw badRequest(`${name} is '${text}', ${time === null ? `but must be ${timesAllowed}` : `and ${time}`}`);
+    if (typeof time !== 'number')
+      throw badRequest(`${name} is '${text}', ${time === null ? `but must be ${timesAllowed}` : `and ${time}`}`);
     return Math.max(0, time);
   });
   if (since !== null && until !== null && since >= until) throw badRequest('since must be earlier than until');

@@ -22,17 +22,29 @@ export function healthRoutes(context: Context): Route[] {
       : { status, body: { status: 'failed', reason, findings: statistics.own.findings() } };
   const withoutLeader = async (vhost: string | null, pattern: string) => {
     const queues = await queuesWithoutLeader(context, vhost, pattern);
-    const failed = answer(queues.length === 0 ? null : `${queues.length} ${queues.length === 1 ? 'queue has' : 'queues have'} no leader`);
+    const failed = answer(
+      queues.length === 0 ? null : `${queues.length} ${queues.length === 1 ? 'queue has' : 'queues have'} no leader`,
+    );
     return queues.length === 0 ? failed : { ...failed, body: { ...failed.body, queues } };
   };
   // The older checks report a failure only in the body, with status 200.
   const older = () => answer(inService(admin) ?? admin.alarm, 200);
   return [
-    route('GET', 'aliveness-test/:vhost', checking('Returns 200 if the node is serving clients, and 503 otherwise.'), (_, { vhost }) => {
-      context.admin.vhost(vhost);
-      return answer(inService(admin));
-    }),
-    route('GET', 'healthchecks/node', checking("Checks this node's health. `status` is `ok`, or `failed` with a reason."), older),
+    route(
+      'GET',
+      'aliveness-test/:vhost',
+      checking('Returns 200 if the node is serving clients, and 503 otherwise.'),
+      (_, { vhost }) => {
+        context.admin.vhost(vhost);
+        return answer(inService(admin));
+      },
+    ),
+    route(
+      'GET',
+      'healthchecks/node',
+      checking("Checks this node's health. `status` is `ok`, or `failed` with a reason."),
+      older,
+    ),
     route(
       'GET',
       'healthchecks/node/:node',
@@ -54,7 +66,9 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       'health/checks/:check',
-      checking("Runs the RabbitMQ health check with this name. Returns 200, or 503 with the reason and the node's findings."),
+      checking(
+        "Runs the RabbitMQ health check with this name. Returns 200, or 503 with the reason and the node's findings.",
+      ),
       (_, { check }) => answer(checkHealth(context, [check])),
     ),
     route(
@@ -66,7 +80,9 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       'health/checks/certificate-expiration/:within/:unit',
-      checking("Returns 503 if the node's TLS certificate expires within the given number of `days`, `weeks`, `months` or `years`."),
+      checking(
+        "Returns 503 if the node's TLS certificate expires within the given number of `days`, `weeks`, `months` or `years`.",
+      ),
       (_, { within, unit }) => answer(untilExpiry(statistics.own.certificateEnds, within, unit)),
     ),
     route(
@@ -78,7 +94,9 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       `${leaderless}/vhost/:vhost/pattern/:pattern`,
-      checking('Returns 503 and a list of queues if any queue in the virtual host that matches the pattern has no leader.'),
+      checking(
+        'Returns 503 and a list of queues if any queue in the virtual host that matches the pattern has no leader.',
+      ),
       (_, names) => withoutLeader(context.admin.vhost(names.vhost), names.pattern),
     ),
   ];

@@ -65,7 +65,9 @@ function quorumCritical(admin: Administration): string | null {
     const others = voters.filter((one) => one !== node && isUp(one)).length;
     return voters.length > 1 && voters.includes(node) && others < Math.floor(voters.length / 2) + 1;
   });
-  return critical.length === 0 ? null : `stopping this node would leave ${critical.length} ${critical.length === 1 ? 'shard' : 'shards'} without a quorum`;
+  return critical.length === 0
+    ? null
+    : `stopping this node would leave ${critical.length} ${critical.length === 1 ? 'shard' : 'shards'} without a quorum`;
 }
 
 /** Other names of protocols that clients of RabbitMQ use. */
@@ -82,7 +84,8 @@ function isListening({ listeners }: NodeStatistics, field: 'port' | 'protocol', 
 /** `ends`: when the certificate expires, in milliseconds since 1970; null: there is none. */
 export function untilExpiry(ends: number | null, within: string, unit: string): string | null {
   const days = Number(within) * (unitDays[unit] ?? Number.NaN);
-  if (!(days >= 0)) throw badRequest(`'${within}/${unit}' is not a valid period: use a number and a unit, such as 2/weeks`);
+  if (!(days >= 0))
+    throw badRequest(`'${within}/${unit}' is not a valid period: use a number and a unit, such as 2/weeks`);
   if (ends === null || ends - Date.now() > days * dayMilliseconds) return null;
   return `this node's certificate is valid until ${new Date(ends).toISOString()}`;
 }

@@ -21,7 +21,8 @@ import type { Context } from './context.ts';
 import { queueKind } from './objects.ts';
 import { choose } from './queue-choice.ts';
 
-const onlyHelp = 'Filters sessions by the state of their queue: `not-empty`, `growing`, or `no-consumer` (has messages but no consumer).';
+const onlyHelp =
+  'Filters sessions by the state of their queue: `not-empty`, `growing`, or `no-consumer` (has messages but no consumer).';
 const sessionQuery = { ...listQuery, only: f.optional(f.about(f.text, onlyHelp)) };
 const sessionList = (about: string) => ({ ...listing(about, MqttSession), query: sessionQuery });
 const names = { client: 'The MQTT client ID.' };
@@ -49,11 +50,16 @@ export function mqttSessionRoutes(context: Context): Route[] {
     route(
       'GET',
       'mqtt-sessions',
-      sessionList('Lists the persistent [MQTT](../protocols/mqtt.md) sessions. Each session is named after its client ID.'),
+      sessionList(
+        'Lists the persistent [MQTT](../protocols/mqtt.md) sessions. Each session is named after its client ID.',
+      ),
       (request) => listed(request, visibleVhosts(metadata.access, request.principal), ''),
     ),
-    route('GET', 'mqtt-sessions/:vhost', sessionList('Lists the persistent MQTT sessions in a virtual host.'), (request, { vhost }) =>
-      listed(request, only(admin.vhost(vhost)), vhost),
+    route(
+      'GET',
+      'mqtt-sessions/:vhost',
+      sessionList('Lists the persistent MQTT sessions in a virtual host.'),
+      (request, { vhost }) => listed(request, only(admin.vhost(vhost)), vhost),
     ),
     route(
       'GET',
@@ -74,7 +80,11 @@ export function mqttSessionRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'mqtt-sessions/:vhost/:client',
-      { about: 'Deletes a persistent MQTT session and its messages, and closes its connection.', names, answers: whenDone },
+      {
+        about: 'Deletes a persistent MQTT session and its messages, and closes its connection.',
+        names,
+        answers: whenDone,
+      },
       async (request, { vhost, client }) => {
         const queue = queueOf(vhost, client);
         const hint = 'To end a clean session, close its connection';

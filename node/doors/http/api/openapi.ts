@@ -73,7 +73,10 @@ function operationOf({ method, path, description, access: { who } }: DescribedRo
   const words = path.replace(/^\/(api\/)?/, '').split('/');
   const needs = who === 'user' ? 'permissions in the virtual host' : `the tag \`${who}\``;
   const others = description.otherForms?.parameters.map((name) => `\`${name}\``).join(', ');
-  const also = others === undefined ? '' : ` Also accepts the query parameters ${others}, which change the format of the response.`;
+  const also =
+    others === undefined
+      ? ''
+      : ` Also accepts the query parameters ${others}, which change the format of the response.`;
   return {
     summary: withoutLinks(description.about),
     ...(who === 'anybody' ? { security: [] } : { description: `Requires ${needs}.${also}` }),

@@ -20,9 +20,12 @@ export function readPlace(text: string, what: string, words: string): Place {
 /** Says how to write the time that a number may stand for, as Kafka's tools print it or as a day such as 20300131. Null: it looks like none. */
 export function timeHint(offset: number): string | null {
   const time = epochOf(offset);
-  if (time !== null) return `If you meant the time ${new Date(time).toISOString()}, write it in that form or as @${offset}`;
+  if (time !== null)
+    return `If you meant the time ${new Date(time).toISOString()}, write it in that form or as @${offset}`;
   const day = /^(20\d\d)(\d\d)(\d\d)$/.exec(`${offset}`)?.slice(1).join('-');
-  return day !== undefined && typeof readTime(day, 0) === 'number' ? `If you meant the date ${day}, write it in that form` : null;
+  return day !== undefined && typeof readTime(day, 0) === 'number'
+    ? `If you meant the date ${day}, write it in that form`
+    : null;
 }
 
 /** Throws for an offset beyond `end` that looks like a time. Taken for an offset, it would skip all records. */

@@ -70,7 +70,8 @@ export function definitionProblem(
   const entries = Object.entries(definition);
   if (entries.length === 0) return 'it is empty: a policy needs at least one setting';
   for (const [name, value] of entries) {
-    if (!Object.hasOwn(known, name)) return `unknown setting '${name}'; the valid settings are ${Object.keys(known).join(', ')}`;
+    if (!Object.hasOwn(known, name))
+      return `unknown setting '${name}'; the valid settings are ${Object.keys(known).join(', ')}`;
     const rule = known[name] ?? null;
     if (rule !== null && !allows(rule, value)) return `${name} must be ${rule.allowed}`;
   }

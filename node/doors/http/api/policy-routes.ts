@@ -40,7 +40,10 @@ export const policyBody = f.object({
 });
 const parameterBody = f.object({ value: f.anything });
 export const secretsQuery = {
-  secrets: f.about(f.queryFlag, 'If true, includes the secrets of pushes, shovels and upstreams. Only administrators can use this option.'),
+  secrets: f.about(
+    f.queryFlag,
+    'If true, includes the secrets of pushes, shovels and upstreams. Only administrators can use this option.',
+  ),
 };
 
 /** Parameters of RabbitMQ that have routes of their own here. */
@@ -115,16 +118,28 @@ function routesOf(
       const visible = [...metadata.policies.policies(isOperator)].filter(({ vhost }) => isVisible(vhost));
       return ok(await list(visible, kind, query, options, turns));
     }),
-    route('GET', `${path}/:vhost`, listing(`Lists the ${what} in a virtual host.`, Policy), async ({ query }, { vhost }) =>
-      ok(await list(metadata.policies.policies(isOperator, context.admin.vhost(vhost)), kind, query, options, turns)),
+    route(
+      'GET',
+      `${path}/:vhost`,
+      listing(`Lists the ${what} in a virtual host.`, Policy),
+      async ({ query }, { vhost }) =>
+        ok(await list(metadata.policies.policies(isOperator, context.admin.vhost(vhost)), kind, query, options, turns)),
     ),
-    route('GET', `${path}/:vhost/:policy`, { about: `Returns ${isOperator ? 'an operator' : 'a'} policy.`, answers: { 200: Policy } }, (_, names) =>
-      ok(describePolicy(policy(names.vhost, names.policy))),
+    route(
+      'GET',
+      `${path}/:vhost/:policy`,
+      { about: `Returns ${isOperator ? 'an operator' : 'a'} policy.`, answers: { 200: Policy } },
+      (_, names) => ok(describePolicy(policy(names.vhost, names.policy))),
     ),
     route(
       'PUT',
       `${path}/:vhost/:policy`,
-      { about: `Creates or replaces ${isOperator ? 'an operator' : 'a'} policy.`, body: policyBody, bodyName: 'policy', answers: whenSet },
+      {
+        about: `Creates or replaces ${isOperator ? 'an operator' : 'a'} policy.`,
+        body: policyBody,
+        bodyName: 'policy',
+        answers: whenSet,
+      },
       async (request, names) => {
         const vhost = context.admin.vhost(names.vhost);
         const name = shortText(names.policy, 'policy');

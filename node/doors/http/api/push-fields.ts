@@ -22,7 +22,8 @@ export const pushBounds = {
 } as const;
 
 const seconds = (max: number) => f.optional(f.number(0.001, max, `must be a number of seconds from 0.001 to ${max}`));
-const keyForm = 'must be whsec_ followed by 24 to 64 bytes in base64; to generate a key, run: echo whsec_$(openssl rand -base64 32)';
+const keyForm =
+  'must be whsec_ followed by 24 to 64 bytes in base64; to generate a key, run: echo whsec_$(openssl rand -base64 32)';
 const fields = {
   queue: f.shortText,
   topic: f.optional(f.matching(/^[\w-]{1,255}$/, 'must be the name of a standard (not FIFO) SNS topic')),
@@ -71,11 +72,14 @@ export function readPushFields(value: Description, what: string): PushDefinition
 
 function urlProblem(text: string): string | null {
   if (Buffer.byteLength(text) > pushBounds.urlBytes) return `url is longer than ${pushBounds.urlBytes} bytes`;
-  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) return 'url must be a valid URL that starts with http:// or https://';
+  if (!/^https?:\/\//i.test(text) || !URL.canParse(text))
+    return 'url must be a valid URL that starts with http:// or https://';
   if (/[\s\p{Cc}#]/u.test(text)) return 'url has a space, a control character or #: percent-encode it';
   const { username, password, hostname } = new URL(text);
   if (hostname.length > 253) return 'url has a host name of more than 253 characters';
-  return username + password === '' ? null : 'url must not contain a user or password: set the authorization header instead';
+  return username + password === ''
+    ? null
+    : 'url must not contain a user or password: set the authorization header instead';
 }
 
 function headersProblem({ headers = {}, 'aws-region': region }: PushDefinition): string | null {
@@ -108,7 +112,8 @@ function topicProblem(definition: PushDefinition): string | null {
       : `${field ?? 'format sns'} requires an SNS topic: set topic, or remove this field`;
   }
   if (!isBridgeQueue(queue)) return 'queue: a push for an SNS topic creates its own queue; remove this field';
-  if (format !== 'sns') return 'format must be sns for an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
+  if (format !== 'sns')
+    return 'format must be sns for an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
   if (definition.offset !== undefined) return 'offset applies only to streams: remove it';
   const parsed = parseJson(attributes);
   if (!isObject(parsed) || Object.values(parsed).some((one) => typeof one !== 'string'))
@@ -127,12 +132,15 @@ function combinationProblem(definition: PushDefinition): string | null {
   for (const field of ['queue', 'dead-letter-queue'] as const) {
     const name = definition[field];
     if (name === '') return `${field} is empty: specify a queue`;
-    if (name !== undefined && isHidden({ name })) return `${field}: '${name}' is an internal queue; choose another queue`;
+    if (name !== undefined && isHidden({ name }))
+      return `${field}: '${name}' is an internal queue; choose another queue`;
   }
-  if (definition['dead-letter-queue'] === queue) return 'dead-letter-queue is the same as the source: choose another queue';
+  if (definition['dead-letter-queue'] === queue)
+    return 'dead-letter-queue is the same as the source: choose another queue';
   if (offset !== 'first' && offset !== 'next' && !(Number.isSafeInteger(offset) && offset >= 0))
     return 'offset must be first, next or a whole number of 0 or more';
-  if (definition['retry-min'] !== undefined && min > max) return `retry-min is greater than retry-max (${max}): raise retry-max`;
+  if (definition['retry-min'] !== undefined && min > max)
+    return `retry-min is greater than retry-max (${max}): raise retry-max`;
   const missing = awsFields.filter((field) => definition[field] === undefined);
   if (missing.length % awsFields.length > 0)
     return `${missing[0]} is missing: an AWS signature requires ${f.inWords(awsFields, 'and')}`;

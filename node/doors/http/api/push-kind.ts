@@ -120,12 +120,15 @@ function sourceMisfit(metadata: MetadataView, vhost: string, definition: PushDef
     return `queue: ${partitionsMisfit(metadata, { vhost, name }, 'push') ?? missing}`;
   }
   if (isStream(metadata, queue.shard))
-    return concurrency > 1 ? 'concurrency: a stream is pushed in order, one request at a time; remove this field' : null;
+    return concurrency > 1
+      ? 'concurrency: a stream is pushed in order, one request at a time; remove this field'
+      : null;
   if (queue.exclusive !== null) return `queue: '${name}' is exclusive to a connection; choose another queue`;
   if ((metadata.effectiveArguments(queue.uid) ?? queue.arguments)['x-single-active-consumer'] === true)
     return `queue: '${name}' uses single active consumer; use a queue without that option, and set concurrency to 1`;
   const field = (['offset', 'tries', 'dead-letter-queue'] as const).find((one) => definition[one] !== undefined);
   if (field === undefined) return null;
-  const instead = field === 'offset' ? 'remove this field' : 'set a delivery-limit and a dead-letter-exchange on the queue instead';
+  const instead =
+    field === 'offset' ? 'remove this field' : 'set a delivery-limit and a dead-letter-exchange on the queue instead';
   return `${field} applies only to streams, but '${name}' is a queue: ${instead}`;
 }

@@ -14,7 +14,10 @@ import type { BridgeName } from './bridge-kind.ts';
 import { standings, waitingIn } from './bridge-statuses.ts';
 import type { Context } from './context.ts';
 
-const pushQuery = { ...listQuery, queue: f.optional(f.about(f.text, 'Lists only the pushes that read from this queue or stream.')) };
+const pushQuery = {
+  ...listQuery,
+  queue: f.optional(f.about(f.text, 'Lists only the pushes that read from this queue or stream.')),
+};
 const pushList = (about: string) => ({ ...listing(about, Push), query: pushQuery });
 
 export function pushRoutes(context: Context): Route[] {
@@ -38,12 +41,17 @@ export function pushRoutes(context: Context): Route[] {
     route('GET', 'pushes/:vhost', pushList('Lists the pushes in a virtual host.'), (request, { vhost }) =>
       listed(request, { vhost: admin.vhost(vhost) }),
     ),
-    route('GET', 'pushes/:vhost/:name', { about: 'Returns a push.', answers: { 200: Push } }, async (request, names) => {
-      const [row] = await pushRows(context, request, names).more!.describe([
-        bridges.get(request.principal, { ...names, component }),
-      ]);
-      return ok(row!);
-    }),
+    route(
+      'GET',
+      'pushes/:vhost/:name',
+      { about: 'Returns a push.', answers: { 200: Push } },
+      async (request, names) => {
+        const [row] = await pushRows(context, request, names).more!.describe([
+          bridges.get(request.principal, { ...names, component }),
+        ]);
+        return ok(row!);
+      },
+    ),
     pausing('pause', 'Pauses a push. Requests that are already in flight are allowed to finish.'),
     pausing('resume', 'Resumes a paused push.'),
   ];

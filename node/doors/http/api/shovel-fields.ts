@@ -114,8 +114,11 @@ function readPublishProperties(given: Description, what: string): Description {
   if (mode !== 1 && mode !== 2) throw badRequest(`${what}.delivery_mode must be 1 or 2`);
   const bytes = Buffer.from(`${expiration}`);
   if (parseExpiration(bytes, 0, bytes.length) < 0)
-    throw badRequest(`${what}.expiration must be a string with a number of milliseconds, such as "60000", and cannot exceed ten years`);
-  if (isReplyName(`${replyTo}`)) throw badRequest(`${what}.reply_to is a direct reply-to address, which belongs to a channel: specify a queue`);
+    throw badRequest(
+      `${what}.expiration must be a string with a number of milliseconds, such as "60000", and cannot exceed ten years`,
+    );
+  if (isReplyName(`${replyTo}`))
+    throw badRequest(`${what}.reply_to is a direct reply-to address, which belongs to a channel: specify a queue`);
   return properties;
 }
 

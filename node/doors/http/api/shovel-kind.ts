@@ -168,7 +168,9 @@ function queueMisfit(metadata: MetadataView, field: string, end: QueueEnd, isOwn
   if (metadata.topics.inPartitions(vhost, name) !== undefined)
     return `${field}: '${name}' is a partitioned topic; specify one of its streams, such as '${name}-0'`;
   const isReserved = !isOwn && name.startsWith('amq.');
-  return isReserved ? `${field}: there is no queue '${name}', and the prefix amq. is reserved; choose another name` : null;
+  return isReserved
+    ? `${field}: there is no queue '${name}', and the prefix amq. is reserved; choose another name`
+    : null;
 }
 
 /** `isOfStream` null: the source does not exist yet. */

@@ -44,7 +44,8 @@ export function statisticsRoutes(context: Context): Route[] {
       'GET',
       'overview',
       {
-        about: "Returns the cluster's versions and listeners, and the totals and message rates of the virtual hosts that the user can see.",
+        about:
+          "Returns the cluster's versions and listeners, and the totals and message rates of the virtual hosts that the user can see.",
         query: rangeQuery,
         answers: { 200: Overview },
       },
@@ -54,7 +55,8 @@ export function statisticsRoutes(context: Context): Route[] {
       'GET',
       'message-balance',
       {
-        about: 'Returns the number of messages received, currently stored and removed, summed over all queues and streams.',
+        about:
+          'Returns the number of messages received, currently stored and removed, summed over all queues and streams.',
         answers: { 200: MessageBalance },
       },
       async () => ok(await messageBalance(context)),
@@ -63,7 +65,8 @@ export function statisticsRoutes(context: Context): Route[] {
       'GET',
       'findings',
       {
-        about: 'Lists the problems that Warren has detected, most severe first. Each finding has a severity, a start time, a cause and a suggested action.',
+        about:
+          'Lists the problems that Warren has detected, most severe first. Each finding has a severity, a start time, a cause and a suggested action.',
         answers: { 200: Findings },
       },
       async ({ principal }) => {
@@ -135,7 +138,10 @@ async function messageBalance({ admin: { metadata }, statistics }: Context): Pro
     throw new BrokerError('unavailable', notYetInForce('balances', 'the message balance', metadata));
   const balance = await statistics.balance();
   if (balance !== null) return balance;
-  throw new BrokerError('unavailable', 'cannot calculate the message balance: a shard has no leader, or its leader is not responding. Try again');
+  throw new BrokerError(
+    'unavailable',
+    'cannot calculate the message balance: a shard has no leader, or its leader is not responding. Try again',
+  );
 }
 
 /** Returns the number of shovels by the uid of their source, and the names of their own queues. */

@@ -21,14 +21,21 @@ import { changeTopic, declared, declaring } from './topic-routes.ts';
 const waitSeconds = f.numeric(f.number(0, 30, 'must be a number from 0 to 30'));
 export const streamQuery = {
   offset: f.optional(
-    f.about(f.text, 'Where to start reading a stream: `first`, `last`, `next`, an offset, a time or an age. `-10` reads the last ten records.'),
+    f.about(
+      f.text,
+      'Where to start reading a stream: `first`, `last`, `next`, an offset, a time or an age. `-10` reads the last ten records.',
+    ),
   ),
   wait_seconds: f.optional(f.about(waitSeconds, 'The number of seconds to wait for a record in a stream.'), 0),
 };
 
 const superStreamBody = f.exactObject({
   partitions: partitionsField,
-  'binding-keys': f.unchecked({ type: 'array', items: { type: 'string' }, description: 'One binding key for each partition, as an alternative to `partitions`.' }),
+  'binding-keys': f.unchecked({
+    type: 'array',
+    items: { type: 'string' },
+    description: 'One binding key for each partition, as an alternative to `partitions`.',
+  }),
   arguments: f.table,
 });
 
@@ -48,7 +55,8 @@ export function streamRoutes(context: Context): Route[] {
       'GET',
       'topics/:vhost/:topic/partitions',
       {
-        about: "Lists a topic's partitions, each with its stream and the routing key that binds the stream to the topic's exchange.",
+        about:
+          "Lists a topic's partitions, each with its stream and the routing key that binds the stream to the topic's exchange.",
         answers: { 200: TopicPartitions },
       },
       (request, { vhost, topic }) =>

@@ -40,7 +40,8 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
       'GET',
       'feature-flags',
       {
-        about: 'Lists the feature flags, each `enabled` or `disabled`. A flag is enabled once every node runs a version that supports it.',
+        about:
+          'Lists the feature flags, each `enabled` or `disabled`. A flag is enabled once every node runs a version that supports it.',
         answers: { 200: arrayOf(FeatureFlag) },
       },
       () =>
@@ -69,7 +70,12 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
       },
     ),
     ...emptyLists.map(([path, about]) =>
-      route('GET', path, { about: `Returns an empty list, because ${about}.`, answers: { 200: arrayOf(f.anyObject) } }, () => ok([])),
+      route(
+        'GET',
+        path,
+        { about: `Returns an empty list, because ${about}.`, answers: { 200: arrayOf(f.anyObject) } },
+        () => ok([]),
+      ),
     ),
     route(
       'POST',
@@ -88,7 +94,8 @@ export function toolRoutes({ admin, statistics }: Context): Route[] {
         const found = [...figuresByNode(admin.status(), await statistics.figures()).values()].find(
           ({ name }) => name === node || `rabbit@${name}` === node,
         );
-        if (found?.logins === undefined) throw new BrokerError('not-found', `node '${node}' does not exist or is not responding`);
+        if (found?.logins === undefined)
+          throw new BrokerError('not-found', `node '${node}' does not exist or is not responding`);
         return ok(
           Object.entries(found.logins).map(([protocol, { succeeded, failed }]) => ({
             protocol,

@@ -24,8 +24,16 @@ import { showTopic, topicKind, topicQuery } from './topic-rows.ts';
 
 const topicBody = f.exactObject({
   partitions: partitionsField,
-  settings: f.unchecked({ type: 'object', description: 'The topic settings to change. A value of null removes the setting.' }),
-  if: f.optional(f.about(f.oneOf('absent', 'present'), 'With `absent`, the request only creates a new topic. With `present`, it only updates an existing topic.')),
+  settings: f.unchecked({
+    type: 'object',
+    description: 'The topic settings to change. A value of null removes the setting.',
+  }),
+  if: f.optional(
+    f.about(
+      f.oneOf('absent', 'present'),
+      'With `absent`, the request only creates a new topic. With `present`, it only updates an existing topic.',
+    ),
+  ),
 });
 
 export function topicRoutes(context: Context): Route[] {
@@ -49,7 +57,11 @@ export function topicRoutes(context: Context): Route[] {
     route(
       'GET',
       'topics/:vhost/:topic',
-      { about: 'Returns a topic with its streams and its effective settings.', query: topicQuery, answers: { 200: Topic } },
+      {
+        about: 'Returns a topic with its streams and its effective settings.',
+        query: topicQuery,
+        answers: { 200: Topic },
+      },
       async ({ query }, { vhost, topic }) =>
         ok(await showTopic(context, groups, topicNamed(context, vhost, topic), query)),
     ),
@@ -80,7 +92,10 @@ export const changeTopic = (
   context.admin.as(request, vhost, (client) => client.ask((channel, reply) => channel.changeTopic(change, reply)));
 
 /** The answers of a declaration. */
-export const declaring = { answers: whenSet, answerHeaders: { 'x-added-partitions': 'The number of partitions that were added.' } };
+export const declaring = {
+  answers: whenSet,
+  answerHeaders: { 'x-added-partitions': 'The number of partitions that were added.' },
+};
 export const declared = ({ isNew, added }: TopicChanged) => ({
   ...(isNew ? created : done),
   headers: { 'x-added-partitions': `${added}` },

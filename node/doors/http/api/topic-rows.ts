@@ -22,7 +22,12 @@ export const topicQuery = {
   streams_count: f.optional(f.digits(9)),
   readers: f.about(f.queryFlag, "If true, includes the topic's readers from all protocols, with their lag."),
   history: f.about(f.queryFlag, 'If true, includes recent message rates and the lag of the slowest reader.'),
-  reader: f.optional(f.about(f.text, "The reader whose lag `history` shows instead of the slowest reader's: `kafka:NAME`, `amqp:NAME` or `redis:NAME`.")),
+  reader: f.optional(
+    f.about(
+      f.text,
+      "The reader whose lag `history` shows instead of the slowest reader's: `kafka:NAME`, `amqp:NAME` or `redis:NAME`.",
+    ),
+  ),
 };
 
 export function topicKind(context: Context): Kind<TopicState, ListedTopic> {

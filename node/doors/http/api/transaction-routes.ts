@@ -14,7 +14,9 @@ const idBytesMax = 32_767;
 const listing = {
   query: {
     id: f.optional(f.about(f.text, 'Lists only the transaction with this transactional ID.')),
-    topic: f.optional(f.about(f.text, 'Lists only the transactions that include this stream or a partition of this topic.')),
+    topic: f.optional(
+      f.about(f.text, 'Lists only the transactions that include this stream or a partition of this topic.'),
+    ),
     limit: f.optional(f.numeric(f.wholeNumber(1, listedMax)), 100),
   },
   answers: { 200: Transactions },
@@ -22,7 +24,10 @@ const listing = {
 
 const abortBody = f.exactObject({
   id: f.about(f.text, 'The transactional ID.'),
-  number: f.about(f.wholeNumber(1), "The transaction's `number` from the transaction list. It prevents aborting a later transaction with the same ID."),
+  number: f.about(
+    f.wholeNumber(1),
+    "The transaction's `number` from the transaction list. It prevents aborting a later transaction with the same ID.",
+  ),
 });
 
 export function transactionRoutes({ admin }: Context): Route[] {

@@ -71,7 +71,8 @@ export const upstreamKind = (
   userIn: ({ user, uri }) => givenIn({ user }).user ?? userInUris(uri),
   read(value, what, kept) {
     const given = givenIn(value);
-    if (given.uri === undefined) throw badRequest(`${what}.uri is missing: specify a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST`);
+    if (given.uri === undefined)
+      throw badRequest(`${what}.uri is missing: specify a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST`);
     checkSpelling(given, fields, what);
     const read = f.check(schema, given, what);
     const uri = readUris(read.uri, read.user, `${what}.uri`, typeof kept === 'string' ? kept : [kept.uri].flat());
@@ -117,7 +118,8 @@ export function readUpstreamSet(
 ): JsonValue {
   if (!isInForce('remoteBridges', metadata.machineVersion))
     throw new Unsupported(notYetInForce('remoteBridges', `a ${upstreamSetComponent}`, metadata));
-  if (setName === 'all') throw badRequest("the set 'all' is built in and always contains every upstream: choose another name");
+  if (setName === 'all')
+    throw badRequest("the set 'all' is built in and always contains every upstream: choose another name");
   if (!Array.isArray(value) || value.length > membersMax)
     throw badRequest(`${what} must be a list of at most ${membersMax} items such as {"upstream": "NAME"}`);
   const members = value.map((one, at) => f.check(member, isObject(one) ? givenIn(one) : one, `${what}[${at}]`));

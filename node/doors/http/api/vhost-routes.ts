@@ -23,7 +23,10 @@ export const vhostBody = f.object({
   description: f.nullish(f.text),
   tags: f.nullish(f.textList),
   default_queue_type: f.unchecked({ type: 'string' }),
-  metadata: f.unchecked({ type: 'object', description: 'An alternative place for `description`, `tags` and `default_queue_type`.' }),
+  metadata: f.unchecked({
+    type: 'object',
+    description: 'An alternative place for `description`, `tags` and `default_queue_type`.',
+  }),
   // RabbitMQ takes these too.
   defaultqueuetype: f.unchecked({ type: 'string', deprecated: true }),
   tracing: f.unchecked({ type: 'boolean', description: 'Only false is supported.' }),
@@ -120,7 +123,8 @@ export function vhostRoutes(context: Context): Route[] {
       'PUT',
       'vhosts/:vhost',
       {
-        about: 'Creates or updates a virtual host. The user who creates a virtual host is granted all permissions in it.',
+        about:
+          'Creates or updates a virtual host. The user who creates a virtual host is granted all permissions in it.',
         body: vhostBody,
         answers: whenSet,
       },
@@ -210,8 +214,12 @@ export function vhostRoutes(context: Context): Route[] {
         return done;
       },
     ),
-    route('GET', 'whoami', { about: 'Returns the name and tags of the authenticated user.', answers: { 200: Whoami } }, ({ principal }) =>
-      ok({ name: principal.user, tags: principal.tags, is_internal_user: hasTag(principal, 'management') }),
+    route(
+      'GET',
+      'whoami',
+      { about: 'Returns the name and tags of the authenticated user.', answers: { 200: Whoami } },
+      ({ principal }) =>
+        ok({ name: principal.user, tags: principal.tags, is_internal_user: hasTag(principal, 'management') }),
     ),
   ];
 }

@@ -38,7 +38,8 @@ export function backupRoutes(context: Context): Route[] {
       'PUT',
       'backups/:backup',
       {
-        about: "Starts a [backup](../operations/backup.md), or keeps a running backup's snapshots (cuts) for another `backup.idle.seconds`.",
+        about:
+          "Starts a [backup](../operations/backup.md), or keeps a running backup's snapshots (cuts) for another `backup.idle.seconds`.",
         names,
         answers: { 200: BackupSource },
       },
@@ -73,7 +74,12 @@ export function backupRoutes(context: Context): Route[] {
     route(
       'POST',
       'backups/:backup/cuts',
-      { about: 'Creates a cut, which is a snapshot of all Raft groups at the same instant.', names, body: cutBody, answers: { 200: BackupCut } },
+      {
+        about: 'Creates a cut, which is a snapshot of all Raft groups at the same instant.',
+        names,
+        body: cutBody,
+        answers: { 200: BackupCut },
+      },
       async (request, { backup }) => {
         const { vhost, ...within } = await request.body();
         const scope = vhost === undefined ? null : { vhost, ...within };
@@ -105,7 +111,8 @@ export function backupRoutes(context: Context): Route[] {
       'GET',
       'backups/:backup/pages',
       {
-        about: "Returns the next page of a Raft group's backup snapshot, or repeats the previous page. An empty page marks the end.",
+        about:
+          "Returns the next page of a Raft group's backup snapshot, or repeats the previous page. An empty page marks the end.",
         names,
         query: { ...part, page: f.digits(12) },
         ...answersBytes,

@@ -8,7 +8,10 @@ export const marked = ({ description, handle, ...route }: Route): Route => ({
   ...route,
   description: {
     ...description,
-    answerHeaders: { ...description.answerHeaders, [backupHeader]: 'Indicates that the response came from a Warren node and not from a proxy.' },
+    answerHeaders: {
+      ...description.answerHeaders,
+      [backupHeader]: 'Indicates that the response came from a Warren node and not from a proxy.',
+    },
   },
   async handle(request, names) {
     const answer = await handle(request, names);

@@ -165,7 +165,9 @@ class Restorer {
     for (const [limit, value] of entriesOf(limits))
       await this.#set({ kind: 'setUserLimit', user: name, name: limit, value }, present);
     if (keys.some((key) => sealer.stateOf(key) === 'lost'))
-      this.notes.push('the restored access keys will not work until cluster.secret.previous is set to the old cluster.secret on all nodes');
+      this.notes.push(
+        'the restored access keys will not work until cluster.secret.previous is set to the old cluster.secret on all nodes',
+      );
   }
 
   #queue(row: QueueRow): Promise<void> {
@@ -183,7 +185,9 @@ class Restorer {
     const { code } = await this.#target.restoring.change({ ...row, kind: 'restoreBinding' });
     if (code === ResultCode.ok) return;
     const reason =
-      code === ResultCode.notFound ? 'its source or destination does not exist in this cluster' : 'the exchange has a different type in this cluster';
+      code === ResultCode.notFound
+        ? 'its source or destination does not exist in this cluster'
+        : 'the exchange has a different type in this cluster';
     this.notes.push(`the binding from '${row.source}' to '${row.destination.name}' was skipped, because ${reason}`);
   }
 

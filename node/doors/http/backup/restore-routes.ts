@@ -36,7 +36,12 @@ const notedMax = 1_024;
 
 const target = {
   vhost: f.shortText,
-  queue: f.optional(f.about(f.shortText, 'The queue or stream to restore. Omit it to restore the delayed messages stored by exchanges.')),
+  queue: f.optional(
+    f.about(
+      f.shortText,
+      'The queue or stream to restore. Omit it to restore the delayed messages stored by exchanges.',
+    ),
+  ),
   series: f.about(f.digits(15), 'A number that uniquely identifies this queue or stream in this backup.'),
 };
 const onlyVhost = f.optional(f.about(f.shortText, 'Limits the request to this virtual host.'));
@@ -86,7 +91,8 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'GET',
       'restore',
       {
-        about: 'Returns whether the cluster is empty, which a full [restore](../operations/backup.md#restore) requires.',
+        about:
+          'Returns whether the cluster is empty, which a full [restore](../operations/backup.md#restore) requires.',
         query: { vhost: onlyVhost },
         answers: { 200: RestoreSite },
       },
@@ -138,7 +144,8 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'POST',
       'restore/steps',
       {
-        about: 'Returns the restore progress of a queue or stream. For a stream, it first performs the restore step given in the body.',
+        about:
+          'Returns the restore progress of a queue or stream. For a stream, it first performs the restore step given in the body.',
         query: target,
         body: f.anyObject,
         answers: { 200: RestoreState },
@@ -162,7 +169,10 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/data',
       {
         about: 'Adds messages or records from a backup, skipping any that the queue or stream already has.',
-        query: { ...target, after: f.about(f.digits(15), 'The position just before the first message or record in the body.') },
+        query: {
+          ...target,
+          after: f.about(f.digits(15), 'The position just before the first message or record in the body.'),
+        },
         content: { 'application/octet-stream': null },
         answers: { 200: RestorePosition },
       },
@@ -185,7 +195,11 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
     route(
       'POST',
       'restore/offsets',
-      { about: "Sets a consumer group's offsets, even if the group has members.", body: offsetsBody, answers: whenDone },
+      {
+        about: "Sets a consumer group's offsets, even if the group has members.",
+        body: offsetsBody,
+        answers: whenDone,
+      },
       async (request) => {
         const { vhost, group, protocol_type, offsets } = await request.body();
         const rows = offsets.map(({ stream, offset, note }) => [stream, offset, note] as const);

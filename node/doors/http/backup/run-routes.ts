@@ -57,9 +57,14 @@ export function runRoutes({ admin }: Context): Route[] {
         return ok({ running: await read() });
       },
     ),
-    route('DELETE', 'restore/run', { about: 'Marks the full restore as finished.', answers: whenDone }, async (request) => {
-      await admin.change(request, { kind: 'clearParameter', ...place }).catch(ignoreRival);
-      return done;
-    }),
+    route(
+      'DELETE',
+      'restore/run',
+      { about: 'Marks the full restore as finished.', answers: whenDone },
+      async (request) => {
+        await admin.change(request, { kind: 'clearParameter', ...place }).catch(ignoreRival);
+        return done;
+      },
+    ),
   ];
 }

@@ -166,8 +166,7 @@ export class DefinitionsFile {
     await context.admin.change(request, { kind: 'setParameter', ...parameter });
     log.info({ path, imported: plan.counts }, 'definitions were imported');
     const leftOut = [...plan.unsupported, ...plan.leftOut];
-    if (leftOut.length > 0)
-      log.warn({ path, leftOut }, 'definitions.file was imported, but some items were skipped');
+    if (leftOut.length > 0) log.warn({ path, leftOut }, 'definitions.file was imported, but some items were skipped');
     const { warnings } = plan;
     if (warnings.length > 0) log.warn({ path, warnings }, 'definitions.file was imported with warnings');
   }

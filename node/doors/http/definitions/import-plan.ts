@@ -345,7 +345,8 @@ export class ImportPlan {
     if (isBridgeComponent(item.component)) return this.#readBridge(item, what);
     if (item.component !== settingsComponent) return this.#tenants.read('parameters', item, what);
     const refused = this.#topics.readParameter(this.#tenants.vhostOf(item, what), item, what);
-    if (refused.length > 0) this.leftOut.push(`${what}: these topic settings have unsupported values: ${refused.join(', ')}`);
+    if (refused.length > 0)
+      this.leftOut.push(`${what}: these topic settings have unsupported values: ${refused.join(', ')}`);
     this.#tenants.counts.parameters = (this.#tenants.counts.parameters ?? 0) + 1;
     return undefined;
   }

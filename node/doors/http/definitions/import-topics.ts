@@ -87,7 +87,9 @@ export class TopicPlan {
       leaveOut(`${what}: ${problem}`),
     );
     if (Object.values(item.settings ?? {}).includes(null))
-      throw badRequest(`${what}.settings cannot contain null, because an import never removes settings: use -1 for no limit`);
+      throw badRequest(
+        `${what}.settings cannot contain null, because an import never removes settings: use -1 for no limit`,
+      );
     try {
       if (item.streams === undefined) this.#readInOnePiece(vhost, item, what, name, settings);
       else this.#readAssembled(vhost, item.streams, what, name, settings);
@@ -240,7 +242,8 @@ export class TopicPlan {
       (isThere ? differentTopic(existing, wanted) : exchangeInTheWay(metadata, vhost, wanted)) ??
       (taken === undefined ? null : queueInTheWay(vhost, name, taken));
     if (obstacle !== null) throw new Unsupported(obstacle.detail);
-    if (existing?.isPartitioned === false && wanted.isOfKafka) throw new Unsupported(`a stream named '${name}' already exists`);
+    if (existing?.isPartitioned === false && wanted.isOfKafka)
+      throw new Unsupported(`a stream named '${name}' already exists`);
     if (!isThere && metadata.topics.count + ++this.#newTopics > topicBounds.topics)
       throw badRequest(`a cluster is limited to ${topicBounds.topics} topics: delete some, or import fewer`);
     this.#inOnePiece.add(keyOf(vhost, name));
@@ -264,7 +267,8 @@ export class TopicPlan {
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;
       const unknown = Object.keys(stream).find((field) => field !== 'name' && field !== 'arguments');
-      if (unknown !== undefined) throw badRequest(`${place}: '${unknown}' is unknown: the valid fields are name and arguments`);
+      if (unknown !== undefined)
+        throw badRequest(`${place}: '${unknown}' is unknown: the valid fields are name and arguments`);
       const declared = {
         name,
         partitions: 1,

@@ -20,7 +20,14 @@ const exportQuery = {
 
 const importing = (about: string) => ({
   about,
-  query: { skip: f.optional(f.about(f.oneOf('unsupported'), 'With `unsupported`, items that Warren does not support are skipped and the rest are imported.')) },
+  query: {
+    skip: f.optional(
+      f.about(
+        f.oneOf('unsupported'),
+        'With `unsupported`, items that Warren does not support are skipped and the rest are imported.',
+      ),
+    ),
+  },
   content: { 'application/json': Definitions },
   answers: { 200: Imported },
 });
@@ -83,8 +90,11 @@ export function definitionRoutes(context: Context): Route[] {
       },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
     ),
-    route('POST', 'definitions', importing('Imports definitions, sent as a JSON body or as a file upload.'), async (request) =>
-      ok(await importDefinitions(context, request, await request.document(), null)),
+    route(
+      'POST',
+      'definitions',
+      importing('Imports definitions, sent as a JSON body or as a file upload.'),
+      async (request) => ok(await importDefinitions(context, request, await request.document(), null)),
     ),
     route(
       'POST',

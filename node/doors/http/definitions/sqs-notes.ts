@@ -124,7 +124,9 @@ export class NotesImport {
   }
 
   #warn({ vhost, name }: QueueName, what: string): void {
-    this.#warnings.push(`queue '${name}' in vhost '${vhost}' was imported without ${what}: set the missing values again`);
+    this.#warnings.push(
+      `queue '${name}' in vhost '${vhost}' was imported without ${what}: set the missing values again`,
+    );
   }
 }
 

@@ -20,7 +20,11 @@ type HeaderOf = (name: string) => string | undefined;
 const persistent = 2;
 /** HTTP headers that become headers of the message, and their names there. */
 const asHeaders = [
-  ['idempotency-key', repeatHeader, 'A deduplication key. A message that is sent again with the same key is stored only once.'],
+  [
+    'idempotency-key',
+    repeatHeader,
+    'A deduplication key. A message that is sent again with the same key is stored only once.',
+  ],
   [delayHeader, delayHeader, 'The delay before the message can be delivered, in milliseconds.'],
   [groupHeader, groupHeader, 'The ordered group that the message belongs to.'],
 ] as const;

@@ -29,13 +29,18 @@ const receiveBody = f.object({
   wait_seconds: f.optional(f.seconds(0, 30_000), 0),
   lease_seconds: leaseField,
   encoding: f.optional(
-    f.about(f.oneOf('auto', 'base64', 'raw'), 'The payload encoding. With `raw`, the response body is a single message, or the status is 204 if there is no message.'),
+    f.about(
+      f.oneOf('auto', 'base64', 'raw'),
+      'The payload encoding. With `raw`, the response body is a single message, or the status is 204 if there is no message.',
+    ),
     'auto',
   ),
 });
 const nackBody = f.object({
   handles: handlesField,
-  delay_seconds: f.nullish(f.about(f.seconds(0, leaseMillisecondsMax), 'The number of seconds before the messages can be delivered again.')),
+  delay_seconds: f.nullish(
+    f.about(f.seconds(0, leaseMillisecondsMax), 'The number of seconds before the messages can be delivered again.'),
+  ),
   requeue: f.optional(f.about(f.boolean, 'If false, the messages are dead-lettered instead of requeued.'), true),
   failed: f.optional(f.about(f.boolean, 'If false, the delivery is not counted as a failure.'), true),
 });
@@ -55,7 +60,9 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
         const outcome = await run(client, { queue, handle });
         if (outcome === 'done') return {};
         const why =
-          outcome === 'gone' ? 'the message was already settled' : 'the message was requeued or delivered to another consumer';
+          outcome === 'gone'
+            ? 'the message was already settled'
+            : 'the message was requeued or delivered to another consumer';
         throw new BrokerError('lease-lost', `the lease '${handle}' has ended: ${why}`);
       }),
     );
@@ -80,7 +87,11 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
     route(
       'POST',
       'queues/:vhost/:queue/ack',
-      { about: 'Acknowledges received messages, which deletes them from the queue.', body: f.object({ handles: handlesField }), answers: settled },
+      {
+        about: 'Acknowledges received messages, which deletes them from the queue.',
+        body: f.object({ handles: handlesField }),
+        answers: settled,
+      },
       async (request, { vhost, queue }) => {
         const { handles } = await request.body();
         return settle(request, vhost, queue, handles, async (client, lease) => {

@@ -33,9 +33,17 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
           'Stores messages from another broker, unchanged and in order. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
         query: {
           batch: f.about(f.shortText, 'A name for this batch, so that a retried request does not store duplicates.'),
-          series: f.optional(f.about(f.shortText, 'The name of the sequence in which the messages are numbered. It identifies duplicates across batches.')),
+          series: f.optional(
+            f.about(
+              f.shortText,
+              'The name of the sequence in which the messages are numbered. It identifies duplicates across batches.',
+            ),
+          ),
           first: f.optional(f.about(f.digits(15), 'The sequence number of the first message.'), 0),
-          whole: f.about(f.queryFlag, 'If true, the request fails with 413 when a full queue might accept only part of the batch.'),
+          whole: f.about(
+            f.queryFlag,
+            'If true, the request fails with 413 when a full queue might accept only part of the batch.',
+          ),
         },
         content: { 'application/octet-stream': null },
         answers: { 200: Restored },
@@ -116,7 +124,10 @@ async function checkWhole(
   if (second !== undefined) {
     const status = isLimited ? undefined : await admin.queueStatus(queue);
     if (status === undefined || status.isShortOfIds)
-      throw new BrokerError('content-too-large', 'the queue might accept only part of this batch: send smaller batches');
+      throw new BrokerError(
+        'content-too-large',
+        'the queue might accept only part of this batch: send smaller batches',
+      );
   } else if (isLimited && overflow === 'reject-publish-dlx') {
     const status = await admin.queueStatus(queue);
     if (status === undefined) throw shardUnavailable(queue.shard);

@@ -29,7 +29,10 @@ export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: numbe
 /** @platformatic/kafka joins again only when it is fenced. */
 export const endStandby = (told: Told | Refused, epoch: number): Told | Refused =>
   told === unknownMember && epoch === standbyEpoch
-    ? { error: ErrorCode.fencedMemberEpoch, message: 'the group no longer has members that use the classic protocol: rejoin the group' }
+    ? {
+        error: ErrorCode.fencedMemberEpoch,
+        message: 'the group no longer has members that use the classic protocol: rejoin the group',
+      }
     : told;
 
 export const joinStandby = ({ protocolType, protocols }: Join): Joined => ({

@@ -76,9 +76,11 @@ async function change(
       ErrorCode.invalidRequest,
       "only topic settings can be altered: change node and group settings in each node's configuration file or environment variables",
     );
-  if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' appears more than once in the request`);
+  if (repeated.has(name))
+    return refuse(ErrorCode.invalidRequest, `topic '${name}' appears more than once in the request`);
   const [twice] = repeatsIn(changes, nameOf);
-  if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' appears more than once in the request`);
+  if (twice !== undefined)
+    return refuse(ErrorCode.invalidRequest, `setting '${twice}' appears more than once in the request`);
   const topic = client.topics.find(name, 'configure');
   if (topic instanceof BrokerError) return refuse(codeOf(topic), topic.detail);
   const wanted = new Map<string, string | null>();

@@ -154,7 +154,10 @@ export const answerConsumerDescribe: HandlerOf<typeof consumerGroupDescribe> = a
       return refused(ErrorCode.groupIdNotFound, 'the group does not exist or does not use group.protocol=consumer');
     const members = membersOf(client, group);
     if (members === null)
-      return refused(ErrorCode.topicAuthorizationFailed, 'the group consumes topics that the user does not have permission to see');
+      return refused(
+        ErrorCode.topicAuthorizationFailed,
+        'the group consumes topics that the user does not have permission to see',
+      );
     return {
       ...{ errorCode: ErrorCode.none, errorMessage: null, groupId, groupState: group.phase, members },
       ...{ groupEpoch: group.generation, assignmentEpoch: group.generation, assignorName: group.assignor },

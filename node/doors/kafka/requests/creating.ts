@@ -63,7 +63,8 @@ const tooManyPartitions = ({ options }: KafkaClient) =>
     ErrorCode.policyViolation,
     `one request cannot create more than ${options.requestPartitionsMax} partitions: send several requests, or raise kafka.request.partitions.max`,
   );
-const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' appears more than once in the request`);
+const namedTwice = (name: string) =>
+  new TopicError(ErrorCode.invalidRequest, `topic '${name}' appears more than once in the request`);
 
 /** The cluster places replicas itself. An assignment is therefore met only if every node gets a replica of every partition. */
 function checkAssignments(
@@ -102,10 +103,16 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
       throw new TopicError(ErrorCode.topicAlreadyExists, `topic '${name}' already exists`);
     if (existing.code !== 'not-found') throw existing;
     if (assignments.length > 0 && (wanted.numPartitions !== -1 || replicas !== -1))
-      throw new TopicError(ErrorCode.invalidRequest, 'the partition count and replication factor must be -1 when a replica assignment is specified');
+      throw new TopicError(
+        ErrorCode.invalidRequest,
+        'the partition count and replication factor must be -1 when a replica assignment is specified',
+      );
     const numbers = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b);
     if (numbers.some((number, at) => number !== at))
-      throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must be numbered consecutively from 0');
+      throw new TopicError(
+        ErrorCode.invalidReplicaAssignment,
+        'the assigned partitions must be numbered consecutively from 0',
+      );
     checkAssignments(client, name, assignments);
     if (replicas === 0 || replicas < -1 || replicas > nodes)
       throw new TopicError(

@@ -107,9 +107,7 @@ async function askCoordinators(client: KafkaClient, groups: readonly FetchedGrou
       for (; offsets === null && !isLate; offsets = await ask()) await awaitNextLook(client);
       // All clients ask again on a new connection.
       if (offsets === null)
-        throw new EndConnection(
-          'no coordinator responded to an offset request within kafka.coordinator.milliseconds',
-        );
+        throw new EndConnection('no coordinator responded to an offset request within kafka.coordinator.milliseconds');
       one.offsets = offsets;
       // The rest of a long list keeps its errors.
       if (isLate) return;

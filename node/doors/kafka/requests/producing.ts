@@ -62,7 +62,10 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
     errorCode: ErrorCode.invalidRecord,
     errorMessage: "the records are corrupt, or their number does not match the batch's record count",
   },
-  places: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the record offsets in a batch must be consecutive and start at 0' },
+  places: {
+    errorCode: ErrorCode.invalidRecord,
+    errorMessage: 'the record offsets in a batch must be consecutive and start at 0',
+  },
   time: {
     errorCode: ErrorCode.invalidTimestamp,
     errorMessage: 'a record timestamp is larger than 2^53: timestamps must be in milliseconds since 1970',
@@ -80,19 +83,24 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
     errorCode: ErrorCode.outOfOrderSequence,
     errorMessage: 'the batch is out of sequence: earlier records from this producer are missing',
   },
-  'old-epoch': { errorCode: ErrorCode.invalidProducerEpoch, errorMessage: 'the batch has an old producer epoch: the producer has been reinitialized' },
+  'old-epoch': {
+    errorCode: ErrorCode.invalidProducerEpoch,
+    errorMessage: 'the batch has an old producer epoch: the producer has been reinitialized',
+  },
   'not-open': {
     errorCode: ErrorCode.invalidTxnState,
     errorMessage: 'the producer has an open transaction, but the batch is not transactional',
   },
   'too-many-producers': {
     errorCode: ErrorCode.notEnoughReplicas,
-    errorMessage: 'too many idempotent producers have written in the last 15 minutes: reuse producers instead of creating new ones',
+    errorMessage:
+      'too many idempotent producers have written in the last 15 minutes: reuse producers instead of creating new ones',
   },
   'no-room': { errorCode: ErrorCode.notEnoughReplicas, errorMessage: 'a disk in the cluster is nearly full' },
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
-    errorMessage: "too many batches from closed connections are waiting because of the user's or virtual host's rate limit",
+    errorMessage:
+      "too many batches from closed connections are waiting because of the user's or virtual host's rate limit",
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,
@@ -111,7 +119,10 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
   const transactional = id === null ? null : { id, version };
   const refusal: Refusal | null =
     version < produceSince
-      ? { errorCode: ErrorCode.unsupportedVersion, errorMessage: 'this version of the Produce request is no longer supported' }
+      ? {
+          errorCode: ErrorCode.unsupportedVersion,
+          errorMessage: 'this version of the Produce request is no longer supported',
+        }
       : acks < -1 || acks > 1
         ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, not ${acks}` }
         : transactional && idRefusal(client, transactional.id);
@@ -128,8 +139,7 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
   const failed = answers
     .flatMap(({ partitionResponses }) => partitionResponses)
     .find(({ errorCode }) => errorCode !== ErrorCode.none);
-  if (failed !== undefined)
-    throw new EndConnection(`records sent with acks=0 were rejected: ${failed.errorMessage}`);
+  if (failed !== undefined) throw new EndConnection(`records sent with acks=0 were rejected: ${failed.errorMessage}`);
   return null;
 };
 
@@ -173,7 +183,8 @@ function store(
       errorCode: ErrorCode.unknownTopicOrPartition,
       errorMessage: `topic '${topic.name}' has no partition ${number}`,
     };
-  if (records === null) return { errorCode: ErrorCode.invalidRecord, errorMessage: 'the request contains no records for the partition' };
+  if (records === null)
+    return { errorCode: ErrorCode.invalidRecord, errorMessage: 'the request contains no records for the partition' };
   const { bytesMax, needsKeys, hasAppendTime, beforeMax, afterMax } = client.topics.batchRules(topic);
   if (records.length > bytesMax)
     return {

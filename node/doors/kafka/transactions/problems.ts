@@ -63,6 +63,8 @@ export function idRefusal(client: KafkaClient, id: string): Refusal | null {
   const refused = client.transactions.refusal(id);
   if (refused === null) return null;
   const hint =
-    refused.code === 'precondition-failed' ? '' : 'a transactional id requires the write permission on an exchange of the same name: ';
+    refused.code === 'precondition-failed'
+      ? ''
+      : 'a transactional id requires the write permission on an exchange of the same name: ';
   return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: hint + refused.detail };
 }

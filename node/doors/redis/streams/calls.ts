@@ -83,7 +83,9 @@ export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, 
   callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
     if (call.takesEntries && client.hasHungUp && !call.steps?.planned?.hasResults)
-      throw new Refusal('ERR no entries were read, because the client closed the connection: wait for the replies before closing');
+      throw new Refusal(
+        'ERR no entries were read, because the client closed the connection: wait for the replies before closing',
+      );
     return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });
 

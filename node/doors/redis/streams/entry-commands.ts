@@ -86,9 +86,7 @@ function add(words: Words, client: Client): Call {
   const fields = words.slice(end + 1);
   if (fields.length === 0 || fields.length % 2 === 1) throw wrongArity('xadd');
   if (optionOf(words[end]) !== '*')
-    throw new Unsupported(
-      "ERR Warren assigns entry IDs itself: call XADD with '*', and store your own ID in a field",
-    );
+    throw new Unsupported("ERR Warren assigns entry IDs itself: call XADD with '*', and store your own ID in a field");
   const { properties, body } = messageOf(fields);
   const { entryBytesMax } = client.service.options;
   if (body.length > entryBytesMax) throw new Unsupported(`ERR an entry cannot be larger than ${entryBytesMax} bytes`);

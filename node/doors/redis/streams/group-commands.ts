@@ -176,7 +176,9 @@ function listPending([word, name, ...words]: Words, client: Client): Call {
 }
 
 const tooMany = (max: number): Refusal =>
-  new Refusal(`ERR a command cannot specify or return more than ${max} pending entries (redis.pending.reply.max): request fewer`);
+  new Refusal(
+    `ERR a command cannot specify or return more than ${max} pending entries (redis.pending.reply.max): request fewer`,
+  );
 
 /** Reads claimed entries, and returns what writes their array. */
 async function gatherClaimed(client: Client, stream: EntryStream, ids: readonly EntryId[], delivers: boolean) {

@@ -34,7 +34,8 @@ export const withAllRights = <By extends Author>(by: By): By => ({ ...by, princi
 
 /** Throws unless the user may subscribe this address. */
 export function readAddress(principal: Principal, topic: Topic, protocol: string, endpoint: string): Address {
-  if (topic.isFifo) throw invalidParameter(`Invalid protocol type: ${protocol}. Only queues can subscribe to a FIFO topic`);
+  if (topic.isFifo)
+    throw invalidParameter(`Invalid protocol type: ${protocol}. Only queues can subscribe to a FIFO topic`);
   if (!endpoint.startsWith(`${protocol}://`) || !URL.canParse(endpoint))
     throw invalidParameter('Endpoint must match the specified protocol');
   if (!hasTag(principal, 'policymaker'))
@@ -75,7 +76,9 @@ export async function definePush(
 ): Promise<void> {
   const push = { vhost: topic.vhost, component: pushComponent, name };
   if (context.admin.metadata.parameters.parameter(topic.vhost, pushComponent, name) !== undefined)
-    throw invalidParameter(`Endpoint: the subscription needs a push named '${name}', but a different push already has that name. Delete that push first`);
+    throw invalidParameter(
+      `Endpoint: the subscription needs a push named '${name}', but a different push already has that name. Delete that push first`,
+    );
   const value = { topic: topic.name, ...address, attributes: JSON.stringify(attributes), pending: true };
   await context.pushes.put(by, push, value, true).catch((error) => {
     const isInvalid = error instanceof BrokerError && error.code === 'precondition-failed';

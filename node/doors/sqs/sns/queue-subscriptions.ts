@@ -25,7 +25,9 @@ export function queueFor(
   const named = queueInArn(admin.metadata, arn);
   if (named === null) throw invalidParameter(`${field}: the value must be the QueueArn attribute of a queue`);
   if (named.vhost !== topic.vhost)
-    throw invalidParameter(`${field}: the queue and the topic are in different accounts. Use a shovel to move messages between virtual hosts`);
+    throw invalidParameter(
+      `${field}: the queue and the topic are in different accounts. Use a shovel to move messages between virtual hosts`,
+    );
   rights.check(principal, 'write', named);
   const queue = queues.lookUp(named);
   if (queue === null) throw invalidParameter(`${field}: queue '${named.name}' does not exist. Create it first`);

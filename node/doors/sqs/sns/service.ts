@@ -116,7 +116,10 @@ export class SnsService {
     const needed = on.exchange ?? on.source!;
     if (this.#context.rights.of(principal, topic.vhost).has(isLookup ? 'any' : needed, 'exchange', topic.name)) return;
     const what = needed === 'any' ? 'any permission' : `the ${needed} permission`;
-    throw new BrokerError('access-refused', `User '${principal.user}' does not have ${what} on the exchange '${topic.name}'.`);
+    throw new BrokerError(
+      'access-refused',
+      `User '${principal.user}' does not have ${what} on the exchange '${topic.name}'.`,
+    );
   }
 }
 

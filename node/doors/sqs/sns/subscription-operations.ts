@@ -55,7 +55,10 @@ export const subscriptionOperations: SnsOperations = {
     if (!subscriptions.has(id)) {
       const { subscriptionsMax } = context.options;
       const full = () =>
-        new SqsError('OverLimit', `A topic cannot have more than ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
+        new SqsError(
+          'OverLimit',
+          `A topic cannot have more than ${subscriptionsMax} subscriptions (sns.subscriptions.max).`,
+        );
       if (subscriptions.size >= subscriptionsMax) throw full();
       checkMessageSize(topic.notes.attributes, [
         protocol,

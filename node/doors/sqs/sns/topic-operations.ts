@@ -74,7 +74,9 @@ export const topicOperations: SnsOperations = {
     }
     const notes = context.topics.find(named)?.notes;
     if (notes === undefined)
-      throw invalidParameter(`Topic Name: '${name}' is an existing exchange that was not created through SNS. Choose another name`);
+      throw invalidParameter(
+        `Topic Name: '${name}' is an existing exchange that was not created through SNS. Choose another name`,
+      );
     if (!hasAll({ ...usual, ...notes.attributes }, attributes))
       throw invalidParameter('Attributes Reason: Topic already exists with different attributes');
     if (Object.entries(tags).some(([key, value]) => notes.tags[key] !== value))
@@ -231,16 +233,21 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
 
 function policyIn(attributes: Attributes, name: string): object {
   if (exceededBound(Buffer.from(attributes[name]!), policyBounds) === null) return objectIn(attributes, name);
-  throw invalidParameter(`${name}: the JSON cannot have more than ${policyBounds.depthMax} levels or ${policyBounds.valuesMax} values`);
+  throw invalidParameter(
+    `${name}: the JSON cannot have more than ${policyBounds.depthMax} levels or ${policyBounds.valuesMax} values`,
+  );
 }
 
 function withTags(tags: Attributes, { Tags = [] }: Input): Attributes {
   const given = [Tags].flat().map((tag) => [textIn(Object(tag), 'Key'), textIn(Object(tag), 'Value')] as const);
   if (new Map(given).size < given.length) throw invalidParameter('Duplicated keys are not allowed.');
   if (given.some(([key, value]) => key === '' || key.length > 128 || value.length > 256))
-    throw invalidParameter('Tags: a key must be 1 to 128 characters long, and a value cannot be longer than 256 characters');
+    throw invalidParameter(
+      'Tags: a key must be 1 to 128 characters long, and a value cannot be longer than 256 characters',
+    );
   const all = { ...tags, ...Object.fromEntries(given) };
-  if (Object.keys(all).length > tagsMax) throw new SqsError('TagLimitExceeded', `A topic cannot have more than ${tagsMax} tags.`);
+  if (Object.keys(all).length > tagsMax)
+    throw new SqsError('TagLimitExceeded', `A topic cannot have more than ${tagsMax} tags.`);
   return all;
 }
 

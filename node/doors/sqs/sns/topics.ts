@@ -53,7 +53,9 @@ export class Topics {
       /^(arn:[\w-]{1,20}:sns:[\w-]{0,40}:(\d{1,12}):([\w.-]{1,256}))(:[\w-]+)?$/.exec(text) ?? [];
     const needsId = field === 'SubscriptionArn';
     if (arn === undefined || (id !== undefined) !== needsId)
-      throw invalidParameter(`${field} Reason: the ARN must have the form arn:aws:sns:REGION:ACCOUNT:TOPIC${needsId ? ':ID' : ''}`);
+      throw invalidParameter(
+        `${field} Reason: the ARN must have the form arn:aws:sns:REGION:ACCOUNT:TOPIC${needsId ? ':ID' : ''}`,
+      );
     const vhost = vhostOfAccount(this.#admin.metadata, account!);
     return vhost === null ? null : { vhost, name: name!, arn };
   }

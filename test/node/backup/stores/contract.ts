@@ -69,7 +69,9 @@ export function testContract(openEmpty: (options?: Partial<StoreOptions>) => Obj
     expect(await store.get('empty')).toEqual(Buffer.alloc(0));
     expect(await store.get('empty', { start: 0, length: 5 })).toEqual(Buffer.alloc(0));
     expect((await store.get('largest'))!.equals(largest)).toBe(true);
-    expect(await failureOf(store.put('larger', [largest, Buffer.alloc(1)]))).toContain('maximum size of 67108864 bytes');
+    expect(await failureOf(store.put('larger', [largest, Buffer.alloc(1)]))).toContain(
+      'maximum size of 67108864 bytes',
+    );
   });
 
   it('a range ends with its object', async () => {

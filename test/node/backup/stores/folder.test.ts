@@ -109,7 +109,9 @@ it('the temporary file of a killed process can be listed and deleted', async () 
 
 it('an error names a missing permission', () => {
   chmodSync(folder, 0o500);
-  expect(putElsewhere(':', 'if (process.getuid() === 0) process.setuid(65534)')).toContain('permission denied. Run the command as the owner');
+  expect(putElsewhere(':', 'if (process.getuid() === 0) process.setuid(65534)')).toContain(
+    'permission denied. Run the command as the owner',
+  );
 });
 
 it('a file in the place of the folder is an error, not an empty store', async () => {

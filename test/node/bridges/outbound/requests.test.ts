@@ -177,7 +177,10 @@ describe('an answer', () => {
     vi.advanceTimersByTime(10_000);
     expect(await answers).toEqual([
       { kind: 'unanswered', reason: `no complete response from ${place} within 20 s` },
-      { kind: 'unreached', reason: expect.stringMatching(/^the DNS lookup for slow.test:\d+ did not finish within 20 s$/) },
+      {
+        kind: 'unreached',
+        reason: expect.stringMatching(/^the DNS lookup for slow.test:\d+ did not finish within 20 s$/),
+      },
     ]);
     expect(openCount()).toBe(0);
   });

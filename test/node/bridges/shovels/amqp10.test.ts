@@ -85,7 +85,10 @@ it('holds a message that is too large, and accepts nothing behind it', async () 
   await world.publish(['a', 'x'.repeat(300_000), 'b']);
   await world.shovel(from);
   expect(await world.bodies('far')).toEqual(['a']);
-  expect([world.depth, world.status()!.reason]).toEqual([2, expect.stringContaining('the next message is too large (300')]);
+  expect([world.depth, world.status()!.reason]).toEqual([
+    2,
+    expect.stringContaining('the next message is too large (300'),
+  ]);
 });
 
 it.each([

@@ -370,10 +370,7 @@ it.each(['amq.match', 'amq.fanout'])(
     expect(route.mock.calls.filter(([, exchange]) => exchange === later)).toHaveLength(later === 'amq.match' ? 50 : 1);
     await world.bind(later, 'q');
     await world.publish(['a']);
-    expect([await reasonOf(world), world.state('near').ready]).toEqual([
-      expect.stringContaining('loop forever'),
-      0,
-    ]);
+    expect([await reasonOf(world), world.state('near').ready]).toEqual([expect.stringContaining('loop forever'), 0]);
   },
 );
 

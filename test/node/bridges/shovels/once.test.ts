@@ -63,7 +63,10 @@ describe.each([
     await world.publish(numbers(3));
     await world.shovel({ ...fields, 'dest-uri': 'amqp:///a%2Fb', 'dest-queue-args': { 'x-max-length': 7 } });
     await world.run(300);
-    expect(world.status()).toMatchObject({ state: 'blocked', reason: "user 'ann' does not have permission to use vhost 'a/b'" });
+    expect(world.status()).toMatchObject({
+      state: 'blocked',
+      reason: "user 'ann' does not have permission to use vhost 'a/b'",
+    });
     await world.permit({ vhost: 'a/b' });
     expect(await world.bodies('far', 'a/b')).toEqual(numbers(3));
     expect(world.queue('far', 'a/b')).toMatchObject({ durable: true, arguments: { 'x-max-length': 7 } });

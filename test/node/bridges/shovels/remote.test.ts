@@ -124,7 +124,10 @@ describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
     await world.publish(['a']);
     await world.shovel({ ...ends, 'dest-queue': 'q', 'max-hops': 5 });
     await world.run(5_000);
-    expect(world.status()).toMatchObject({ delivered: 5, reason: expect.stringContaining('hop count between brokers has reached 5') });
+    expect(world.status()).toMatchObject({
+      delivered: 5,
+      reason: expect.stringContaining('hop count between brokers has reached 5'),
+    });
     expect(world.depth).toBe(1);
   });
 

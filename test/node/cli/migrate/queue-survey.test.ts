@@ -69,5 +69,8 @@ it('a queue waits if its consumer took a message and was cancelled between the l
   };
   const moves = { count, left: new Map(), blocked: new Map(), isUrgent: () => false };
   const { waiting, pending } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
-  expect([waiting.size, pending]).toEqual([0, [expect.stringContaining('5 messages: a client of the source broker has older')]]);
+  expect([waiting.size, pending]).toEqual([
+    0,
+    [expect.stringContaining('5 messages: a client of the source broker has older')],
+  ]);
 });

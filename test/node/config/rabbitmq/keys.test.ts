@@ -316,8 +316,12 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
       expect(errorOf(file)).toMatch(/^node.name .*must be one of the names in cluster.nodes: 1=rmq1, 2=rmq2/);
       expect(errorOf(`${file}node.name = rmq1`)).toMatch(/^cluster.secret .*the same 16 or more characters/);
       expect(() => settingsOf(listing('mq.a', 'mq.b'), { ...secret, HOSTNAME: 'mq' })).toThrow(/^node.name /);
-      expect(errorOf(listing('rmq1', 'rmq1'))).toMatch(/several nodes on the same host.*Set cluster.nodes \(such as 1=n1@/);
-      expect(errorOf(file.replace('= classic_config', '= dns'))).toMatch(/start without its cluster\. Set cluster.nodes/);
+      expect(errorOf(listing('rmq1', 'rmq1'))).toMatch(
+        /several nodes on the same host.*Set cluster.nodes \(such as 1=n1@/,
+      );
+      expect(errorOf(file.replace('= classic_config', '= dns'))).toMatch(
+        /start without its cluster\. Set cluster.nodes/,
+      );
     });
   });
 
@@ -335,7 +339,9 @@ load_definitions = $(folder)/$( default_user ).json
     });
     expect(errorOf('default_pass = $(NOWHERE)')).toMatch(/^default_pass .*the variable NOWHERE is not defined$/);
     expect(errorOf('default_pass = $(<nowhere)')).toMatch(/the file nowhere cannot be read \(ENOENT\)$/);
-    expect(errorOf('default_user = $(default_pass)\ndefault_pass = $(default_user)')).toMatch(/is a circular reference/);
+    expect(errorOf('default_user = $(default_pass)\ndefault_pass = $(default_user)')).toMatch(
+      /is a circular reference/,
+    );
   });
 
   it('has sizes in any case, whose G is 10⁹', () => {

@@ -298,7 +298,9 @@ describe('the settings', () => {
     for (const name of ['sec1.pem', 'key.der']) expect(given({ 'tls.key.file': path(name) })).toEqual(expected);
     const locked = { 'tls.key.file': path('locked.pem') };
     expect(given({ ...locked, 'tls.key.password': 'open sesame' })).toEqual(expected);
-    expect(given(locked)).toMatch(/^tls.key.file = .*is protected by a passphrase: .*tls.key.password.file to a file that contains the passphrase$/);
+    expect(given(locked)).toMatch(
+      /^tls.key.file = .*is protected by a passphrase: .*tls.key.password.file to a file that contains the passphrase$/,
+    );
     expect(given({ ...locked, 'tls.key.password': 'open' })).toMatch(/cannot be decrypted with tls.key.password/);
     openssl(
       'pkcs12',
@@ -312,7 +314,9 @@ describe('the settings', () => {
       '-passout',
       'pass:x',
     );
-    expect(given({ 'tls.certificate.file': path('server.pfx') })).toMatch(/is in PKCS#12 format\. Convert it with "openssl pkcs12 /);
+    expect(given({ 'tls.certificate.file': path('server.pfx') })).toMatch(
+      /is in PKCS#12 format\. Convert it with "openssl pkcs12 /,
+    );
   });
 
   it('tell the problems of all files at once', () => {

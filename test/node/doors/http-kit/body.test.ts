@@ -158,7 +158,10 @@ describe('an error in JSON names line, column and what stands there', () => {
     ['{"a": ["^x\\.y$"]}', 'line 1, column 11 has a single backslash in a string'],
     ['{"a": ["x\n"]}', 'line 1, column 10 has a line break in a string'],
     // Brackets and quotes seem to fit until much later.
-    ['{"a": [{"b": "c}, {"d": 1}], "e": [{"f": "g"}]}', "line 1, column 21 has 'd' where a comma or a matching bracket was expected"],
+    [
+      '{"a": [{"b": "c}, {"d": 1}], "e": [{"f": "g"}]}',
+      "line 1, column 21 has 'd' where a comma or a matching bracket was expected",
+    ],
     ['{"a": [{"b": 1}, {"c": 2]}', "line 1, column 25 has ']' where a comma or a matching bracket was expected"],
     ['{"a": [{"b": 1}', 'line 1, column 16 has the end of the input inside an unclosed list'],
     ['// queues\n{}', 'line 1, column 1 has a comment, which JSON does not allow'],

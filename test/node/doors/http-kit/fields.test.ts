@@ -17,7 +17,10 @@ it.each([
   [{}, 'items must be a list of 1 to 2 items'],
   [{ items: [{ key: 'a' }] }, 'value is missing'],
   [{ items: [[]] }, 'items[0] must be an object'],
-  [{ items: [{ key: 'a' }, { key: 'b', sise: 1 }] }, 'items[1] has an unknown field sise: the valid fields are key, size'],
+  [
+    { items: [{ key: 'a' }, { key: 'b', sise: 1 }] },
+    'items[1] has an unknown field sise: the valid fields are key, size',
+  ],
   [{ items: [{ key: 'ü'.repeat(128) }] }, 'items[0].key is longer than 255 bytes'],
   [{ items: [{ key: 'a', size: 1.5 }] }, 'items[0].size must be a whole number from 1 to 9'],
   [{ items: [{ key: 'a' }], urgent: 'yes' }, 'urgent must be true or false'],

@@ -377,7 +377,9 @@ it.each(['\n', 'a\rb'])('refuses the key %j, which no other protocol could name'
 });
 
 it('tells a client that asks for all commands which part of COMMAND it has', async () => {
-  expect(await (await RedisWorld.start({ nodes: 1 })).connect().ask('COMMAND')).toMatch('Supported COMMAND subcommands: DOCS');
+  expect(await (await RedisWorld.start({ nodes: 1 })).connect().ask('COMMAND')).toMatch(
+    'Supported COMMAND subcommands: DOCS',
+  );
 });
 
 it('keeps a rate limit for clients that connect for each push, and lets pops pass', async () => {

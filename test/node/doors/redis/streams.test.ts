@@ -242,7 +242,11 @@ describe('entries', () => {
       ['XADD', 's', '*', 'a', Buffer.concat([large, large.subarray(-1)])],
       'XLEN s',
     );
-    expect(replies).toEqual([expect.stringMatching(/^\d+-0$/), expect.stringMatching(/^-ERR an entry cannot be larger than/), 1]);
+    expect(replies).toEqual([
+      expect.stringMatching(/^\d+-0$/),
+      expect.stringMatching(/^-ERR an entry cannot be larger than/),
+      1,
+    ]);
   });
 });
 

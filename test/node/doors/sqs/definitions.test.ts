@@ -59,7 +59,9 @@ it('finds the virtual host of a foreign dead-letter queue by its name, and refus
   await api('PUT', 'queues/c1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
   const { body } = await api('GET', 'definitions/c1');
   await api('DELETE', 'vhosts/morgue');
-  expect((await api('POST', 'definitions/c2', body)).body.reason).toMatch(/^nothing was changed.*"morgue", which does not exist; create it/);
+  expect((await api('POST', 'definitions/c2', body)).body.reason).toMatch(
+    /^nothing was changed.*"morgue", which does not exist; create it/,
+  );
   await tenant('morgue');
   await api('POST', 'definitions/c2', body);
   expect((await second('GetQueueAttributes', attributesIn('jobs'))).Attributes.RedrivePolicy).toBe(redrive('morgue'));

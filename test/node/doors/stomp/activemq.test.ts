@@ -64,7 +64,9 @@ describe('an address', () => {
       expect(error).toContain('is the name of a topic that has subscribers');
     await stomp.do('SEND', { destination: 'q' });
     expect(await ask('SUBSCRIBE', { destination: 'q', ...multicast })).toContain('a queue with that name exists');
-    expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain('a queue with that name exists');
+    expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain(
+      'a queue with that name exists',
+    );
   });
 
   it('without a prefix can have a wildcard if it is MULTICAST', async () => {

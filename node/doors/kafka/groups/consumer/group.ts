@@ -171,7 +171,10 @@ export class ConsumerGroup {
     const error = await this.#save();
     if (error === ErrorCode.none) return answer;
     const isFull = error === ErrorCode.groupMaxSizeReached;
-    return { error, message: isFull ? 'there are too many groups: delete unused groups' : 'the group could not be stored' };
+    return {
+      error,
+      message: isFull ? 'there are too many groups: delete unused groups' : 'the group could not be stored',
+    };
   }
 
   #answer(beat: Beat, lookup: Lookup | null): Told | Refused {
@@ -226,7 +229,10 @@ export class ConsumerGroup {
     const hasMissedAnswer =
       epoch >= member.knownEpoch && epoch < member.epoch && owned !== null && [...owned].every(holds);
     if (!member.isAway && (epoch === member.epoch || hasMissedAnswer)) return member;
-    return { error: ErrorCode.fencedMemberEpoch, message: `epoch ${epoch} is not the member's current epoch: rejoin the group` };
+    return {
+      error: ErrorCode.fencedMemberEpoch,
+      message: `epoch ${epoch} is not the member's current epoch: rejoin the group`,
+    };
   }
 
   /** Tools name static members without their id. */
@@ -236,7 +242,10 @@ export class ConsumerGroup {
       instance === null || named?.profile.instance === instance ? named : this.#roster.withInstance(instance);
     if (member === undefined) return unknownMember;
     if (id === '' || member === named) return member;
-    return { error: ErrorCode.fencedInstanceId, message: `the group.instance.id '${instance}' now belongs to another consumer` };
+    return {
+      error: ErrorCode.fencedInstanceId,
+      message: `the group.instance.id '${instance}' now belongs to another consumer`,
+    };
   }
 
   /** Takes what a heartbeat says of its member. */

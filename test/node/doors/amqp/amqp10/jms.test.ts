@@ -382,7 +382,10 @@ describe('a queue of JMS', () => {
   it.each([
     [{ message_annotations: { 'x-opt-delivery-time': 'soon' } }, /x-opt-delivery-time must be a number/],
     [{ message_annotations: { 'x-opt-delivery-delay': 1e12 } }, /more than one year/],
-    [{ application_properties: { AMQ_SCHEDULED_DELAY: 1 } }, /ActiveMQ scheduler property AMQ_SCHEDULED_DELAY is not supported/],
+    [
+      { application_properties: { AMQ_SCHEDULED_DELAY: 1 } },
+      /ActiveMQ scheduler property AMQ_SCHEDULED_DELAY is not supported/,
+    ],
     [{ application_properties: { AMQ_SCHEDULED_DELAY: 1, scheduledJobId: 'done' } }, /^accepted/],
   ])('answers the delay %j with %s', async (more, outcome) => {
     const { link } = await filled([]);

@@ -43,7 +43,10 @@ describe('the definition of a shovel', () => {
     [{ ...toAddress, 'dest-uri': 'amqp://' }, 'dest-uri needs a host'],
     [{ ...toAddress, 'dest-queue': 'a' }, 'dest-queue cannot be used with AMQP 1.0'],
     [{ ...toAddress, 'dest-properties': { subject: 'a' } }, 'dest-properties is not supported'],
-    [{ ...toAddress, 'dest-publish-properties': { priority: 1 } }, 'dest-publish-properties cannot be used with AMQP 1.0'],
+    [
+      { ...toAddress, 'dest-publish-properties': { priority: 1 } },
+      'dest-publish-properties cannot be used with AMQP 1.0',
+    ],
     [{ ...toAddress, 'dest-unroutable': 'drop' }, 'dest-unroutable cannot be drop'],
     [{ ...toAddress, 'dest-predeclared': false }, 'dest-predeclared cannot be false'],
     [{ ...fromAddress, 'src-delete-after': 'queue-length' }, 'cannot be queue-length'],

@@ -532,7 +532,10 @@ it('no topic is assembled at an exchange that would give it other defaults than 
   await api('POST', 'definitions/%2F', { exchanges: file.exchanges });
   const exchanges = [{ ...file.exchanges[0], arguments: { 'x-super-stream': true } }];
   const { status, body } = await world.ask('POST', '../../definitions/%2F', { ...file, exchanges });
-  expect([status, body.reason]).toEqual([400, expect.stringMatching(/^nothing was changed.*delete the exchange first/)]);
+  expect([status, body.reason]).toEqual([
+    400,
+    expect.stringMatching(/^nothing was changed.*delete the exchange first/),
+  ]);
 });
 
 it.each([0, 1])('an import is completed whose partition %i was declared with the longest age', async (longest) => {

@@ -67,7 +67,9 @@ test.each([
 ])("%j for %s in RabbitMQ's definitions is stored for %s", async (definition, target, stored) => {
   const file = fileOf(rabbitMq, policyOf(definition, target));
   const { body } = await importFile(file);
-  expect(body.warnings ?? []).toEqual(stored === target ? [] : [expect.stringContaining(`apply-to was changed to ${stored}`)]);
+  expect(body.warnings ?? []).toEqual(
+    stored === target ? [] : [expect.stringContaining(`apply-to was changed to ${stored}`)],
+  );
   expect(await storedTarget()).toBe(stored);
   const exported = await world.ask('GET', '../../definitions');
   expect(differentDefinitions(file, exported.body, undefined, '')).toEqual([]);

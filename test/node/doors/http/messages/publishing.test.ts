@@ -100,7 +100,12 @@ describe('a message', () => {
     ['../other/orders/messages', {}, 404, "no vhost 'other'"],
     ['orders/messages', { authorization: 'Basic Z3Vlc3Q6d3Jvbmc=' }, 401, 'Login failed'],
     ['orders/messages', { 'warren-properties': '{' }, 400, 'the header warren-properties is not valid JSON'],
-    ['orders/messages', { 'warren-properties': '{"prio": 1}' }, 400, 'warren-properties has an unknown field prio: the valid fields are'],
+    [
+      'orders/messages',
+      { 'warren-properties': '{"prio": 1}' },
+      400,
+      'warren-properties has an unknown field prio: the valid fields are',
+    ],
     ['orders/messages', { 'warren-properties': '{"expiration": "soon"}' }, 400, "invalid expiration 'soon'"],
     ['orders/messages', { 'x-delay': 'later' }, 400, 'header x-delay is "later", but must be'],
   ])('to %s with %j is refused with %i', async (path, headers, status, reason) => {
