@@ -83,7 +83,7 @@ log.cache.bytes = 500MB
 
 1. A flag: \`npx warren node --amqp.port 5672\`.
 2. An environment variable: \`WARREN_AMQP_PORT=5672\`.
-3. The file given by \`--config\` or \`WARREN_CONFIG\`. The file may also contain [\`rabbitmq.conf\` keys](../protocols/rabbitmq.md#bring-settings-over).
+3. The file given by \`--config\` or \`WARREN_CONFIG\`. The file may also contain [\`rabbitmq.conf\` keys](../protocols/rabbitmq.md#reuse-rabbitmqconf).
 4. The default.
 
 If any setting is invalid, the node lists every problem and does not start.
@@ -147,7 +147,7 @@ An operation needs the same permissions in every protocol. The table lists the u
 
 - Routes under \`/api/\` need at least the \`management\` tag, except for the routes that [publish and receive messages](../protocols/http.md). The [HTTP API](http-api.md) lists the tag for each route.
 - Access to an object in a virtual host needs permissions in that virtual host. Users with the \`monitoring\` tag can see all virtual hosts, and users with the \`administrator\` tag can also change them.
-- Clients that log in with an [OAuth 2 token](../operations/oauth.md#what-it-allows) get their tags and permissions from the token's scopes.
+- Clients that log in with an [OAuth 2 token](../operations/oauth.md#grant-permissions-with-scopes) get their tags and permissions from the token's scopes.
 
 | Operation | User tag | Permission | ${protocols.map(({ name }) => name).join(' | ')} | Amazon SQS and SNS | Command |
 |---|---|---|---|---|${'---|'.repeat(protocols.length)}

@@ -80,7 +80,7 @@ export function deadLetterRoutes(context: Context): Route[] {
       'queues/:vhost/:queue/move',
       {
         about:
-          'Moves messages to another queue. Each message ends up in exactly one queue even if nodes fail during the move, [with two exceptions](../guides/queues.md#move-messages-between-queues).',
+          'Moves messages to another queue. Each message ends up in exactly one queue even if nodes fail during the move, [with two exceptions](../guides/dead-letters.md#move-messages-to-another-queue).',
         body: moveBody,
         answers: { 200: Moved },
       },

@@ -62,7 +62,7 @@ export function findRoutes(context: Context): Route[] {
       'GET',
       'queues/:vhost/:queue/find',
       searching(
-        '[Searches](../guides/queues.md#find-a-message) a queue or stream for messages. Each request searches one part and returns a cursor for the next request.',
+        '[Searches](../guides/find-messages.md) a queue or stream for messages. Each request searches one part and returns a cursor for the next request.',
       ),
       (request, { vhost, queue }) => find(context, request, vhost, 'queue', queue),
     ),
@@ -79,7 +79,7 @@ export function findRoutes(context: Context): Route[] {
       'queues/:vhost/:queue/replay',
       {
         about:
-          'Replays dead letters that a [search](../guides/queues.md#find-a-message) found, by sending them back to their source queues.',
+          'Replays dead letters that a [search](../guides/find-messages.md) found, by sending them back to their source queues.',
         body: replayBody,
         answers: { 200: Replayed },
       },

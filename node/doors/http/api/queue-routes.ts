@@ -146,7 +146,7 @@ export function queueRoutes(context: Context): Route[] {
       'queues/:vhost/:queue/messages',
       {
         about:
-          'Returns the first ready messages in a queue without changing them, or [reads records from a stream](../guides/streams.md#http).',
+          'Returns the first ready messages in a queue without changing them, or [reads records from a stream](../guides/streams.md#read-over-http).',
         query: lookQuery,
         answers: { 200: arrayOf(Message) },
         answerHeaders: { 'x-next-offset': 'For a stream, the offset at which to continue reading.' },

@@ -45,7 +45,7 @@ export function streamRoutes(context: Context): Route[] {
       'PUT',
       'stream/super-streams/:vhost/:stream',
       {
-        about: 'Declares a [partitioned stream](../guides/streams.md#partitions) (a super stream).',
+        about: 'Declares a [partitioned stream](../guides/streams.md#scale-with-partitions) (a super stream).',
         body: superStreamBody,
         ...declaring,
       },
