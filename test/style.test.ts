@@ -1,8 +1,8 @@
 // The style test: allowed imports, no circles of imports, globals that pure code must not use, tests that draw without a seed, and
 // a few rules of form that a linter does not know.
 //
-// `style/layers.ts` has the order of the folders of node/, `style/zones.ts` the stricter rules for parts of the code. Files are parsed, not searched:
-// a word in a comment or a string breaks no rule.
+// `style/layers.ts` has the order of the folders of node/, `style/zones.ts` the stricter rules for parts of the code, and `style/words.ts` the words that
+// the product's messages must not use. Files are parsed, not searched: an import or a global that is named in a comment or a string breaks no rule.
 //
 // A failure names file and line and tells what to do. When the architecture changes, change these tables in the same commit.
 
@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parseAst } from 'vitest/node';
 import { layerProblem, placeProblem } from './style/layers.ts';
+import { wordProblems } from './style/words.ts';
 import { type Zone, zoneOf } from './style/zones.ts';
 
 const folders = ['node', 'cluster', 'test', 'chaos'];
@@ -72,6 +73,7 @@ function checkSource(path: string, source: string, imported: string[] = []): str
       checkImport(path, zone, node, imported, report);
       checkGlobals(zone, node, parent, field, report);
       checkForm(path, node, report);
+      if (!path.startsWith('test/')) checkWords(node, report);
       if (zone.name === 'test' && !unseeded.test(path)) checkSeeded(node, report);
     });
   const homeless = placeProblem(path);
@@ -257,6 +259,16 @@ function checkForm(path: string, node: AstNode, report: Report): void {
       return;
     }
   }
+}
+
+/** Rejects retired words in strings. A string without a space is a name, a key or a path, not text for users. */
+function checkWords(node: AstNode, report: Report): void {
+  const text =
+    node.type === 'TemplateLiteral'
+      ? (node.quasis as AstNode[]).map((part) => (part.value as { cooked: string }).cooked).join('*')
+      : node.type === 'Literal' && node.value;
+  if (typeof text !== 'string' || !text.includes(' ')) return;
+  for (const problem of wordProblems(text)) report(node.start, problem);
 }
 
 const comment = /^\s*(?:\/\/|\/\*(?!.*\*\/)|\*(?!\/))/;
@@ -578,6 +590,16 @@ describe('the checker', () => {
     for (const text of ['The same, but up to date.', 'The same of all queues.', 'The same: none.'])
       expect(check(text), text).toEqual([expect.stringContaining('begins a comment with "The same". Name the thing')]);
     expect(check('The same flags as on the command line.')).toEqual([]);
+  });
+
+  it('rejects retired words in messages, but not in names, flags or tests', () => {
+    for (const source of ["fail('the door is closed');", `fail(\`\${rate} messages a second\`);`])
+      expect(check('node/broker/a.ts', source), source).toEqual([
+        expect.stringMatching(/:2: uses the retired wording/),
+      ]);
+    for (const source of ["const kind = 'lasting';", "fail('try --museum, or set `door`');", "fail('an indoor tool');"])
+      expect(check('node/broker/a.ts', source), source).toEqual([]);
+    expect(check('test/node/a.test.ts', "fail('the door is closed');")).toEqual([]);
   });
 
   it('asks for a header', () => {

@@ -7,6 +7,7 @@ import { commands } from '../../node/cli/commands.ts';
 import { parseCall } from '../../node/cli/parse.ts';
 import { readConfig } from '../../node/config/sources.ts';
 import { keys } from '../../node/settings/index.ts';
+import { wordProblems } from '../style/words.ts';
 import { root } from '../support/root.ts';
 import { generated } from './generated.ts';
 
@@ -18,8 +19,15 @@ const files = ['node', 'cluster', 'chaos', 'test'].flatMap((folder) =>
 const pages = [
   'README.md',
   '.github/CONTRIBUTING.md',
+  '.github/SECURITY.md',
   ...files.filter((path) => path.endsWith('.md') && !path.includes('node_modules/')),
 ];
+
+/** The contributors' pages describe the code by its own names, some of which are retired words. */
+const isForContributors = (path: string): boolean =>
+  /^(test\/.+\/|cluster\/(README|docs)|(node|chaos)\/README)/.test(path);
+
+const withoutCode = (text: string): string => text.replace(/^ *```.*?^ *```/gms, '');
 
 /** The anchor that GitHub gives a heading. */
 const anchorOf = (heading: string): string =>
@@ -28,7 +36,7 @@ const anchorOf = (heading: string): string =>
     .replace(/[^\w\s-]/g, '')
     .replaceAll(' ', '-');
 const anchorsOf = (path: string): string[] =>
-  [...read(path).matchAll(/^#+ (.+)$/gm)].map((match) => anchorOf(match[1]!));
+  [...withoutCode(read(path)).matchAll(/^#+ (.+)$/gm)].map((match) => anchorOf(match[1]!));
 
 /** Code blocks of a language, without their fences. */
 const blocks = (text: string, language: string): string[] =>
@@ -125,6 +133,25 @@ it.each([...pages, 'node/kubernetes/warren.yaml'])('%s names the present version
   const { version } = JSON.parse(read('package.json'));
   const named = [...read(path).matchAll(/warren(?:-client)?[-:](\d+\.\d+\.\d+)/g)].map((match) => match[1]);
   expect(named.filter((each) => each !== version)).toEqual([]);
+});
+
+it.each(pages.filter((path) => !isForContributors(path)))('%s uses no retired word', (path) => {
+  expect(wordProblems(read(path).replace(/^ *```.*$/gm, ''))).toEqual([]);
+});
+
+it('pages that code, alerts and the chart refer to exist, with their headings', () => {
+  const sources = [...files, 'docker-compose.yml'].filter(
+    (path) => /\.(ts|js|ya?ml|json|txt|tpl|service|sh)$/.test(path) && !/(node_modules|dist)\//.test(path),
+  );
+  const references = sources.flatMap((path) =>
+    [...read(path).matchAll(/\bnode\/docs\/[\w/-]+\.md(?:#[\w-]+)?/g)].map(([reference]) => reference),
+  );
+  expect(references).toContain('node/docs/operations/kubernetes.md');
+  const dead = references.filter((reference) => {
+    const [page = '', anchor] = reference.split('#');
+    return !pages.includes(page) || (anchor !== undefined && !anchorsOf(page).includes(anchor));
+  });
+  expect(dead).toEqual([]);
 });
 
 it('the index of the manual lists every other page', () => {
