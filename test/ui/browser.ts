@@ -48,7 +48,7 @@ export interface Visitors {
 }
 
 export const signIn = async (page: Page, user = 'guest', password = 'guest'): Promise<void> => {
-  await page.getByLabel('Name').fill(user);
+  await page.getByLabel('Username').fill(user);
   await page.getByLabel('Password').fill(password);
   await page.getByRole('button', { name: 'Sign in' }).click();
 };

@@ -45,7 +45,7 @@ describe.skipIf(hasNoBrowser)('the search on the page of a queue', () => {
     await page.getByRole('button', { name: 'Continue' }).click();
     await page.getByText('100 matches so far').waitFor();
 
-    await find('Text in the body', '"order":11');
+    await find('Body contains', '"order":11');
     await page.getByText('11 matches in 120 messages.').waitFor();
     const matches = page.getByRole('table', { name: 'Matches' });
     await matches.getByRole('row', { name: '"order":115' }).getByRole('checkbox').check();

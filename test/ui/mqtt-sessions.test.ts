@@ -153,12 +153,12 @@ describe.skipIf(hasNoBrowser)('the pages of MQTT sessions', () => {
       .getByRole('link')
       .click();
     await page.getByRole('table', { name: 'Subscriptions' }).getByText('plant/+/alarm').waitFor();
-    await page.getByRole('button', { name: 'End session…' }).click();
+    await page.getByRole('button', { name: 'Delete session…' }).click();
     await page.getByLabel('Type pump/7 to confirm').fill('pump/7');
-    await page.getByRole('button', { name: 'End session', exact: true }).click();
-    await page.getByText('The session of pump/7 has ended.').waitFor();
-    await page.getByLabel('Part of a client id').fill('phone');
-    await page.getByRole('link', { name: 'Look up this id' }).click();
+    await page.getByRole('button', { name: 'Delete session', exact: true }).click();
+    await page.getByText('Session pump/7 deleted.').waitFor();
+    await page.getByLabel('Filter by client ID').fill('phone');
+    await page.getByRole('link', { name: 'Look up this client ID' }).click();
     await page.getByRole('button', { name: 'Close connection…' }).click();
     await page.getByRole('button', { name: 'Close connection', exact: true }).click();
     await expect.poll(() => phone.connected, patience).toBe(false);

@@ -84,7 +84,7 @@ describe.skipIf(hasNoBrowser)('in a browser', () => {
     await page.getByLabel('Name', { exact: true }).fill('old');
     await page.getByLabel('URI').fill(`${uri()}/none`);
     await press('Add upstream');
-    await page.getByRole('row', { name: /queue orders.*Held up.*returned the error 530/ }).waitFor();
+    await page.getByRole('row', { name: /queue orders.*Stalled.*returned the error 530/ }).waitFor();
     await press('Pause');
     await page.getByRole('row', { name: /queue orders.*Paused/ }).waitFor();
     await press('Delete…');

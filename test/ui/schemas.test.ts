@@ -106,9 +106,9 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
 
   it('has the bytes of each record, and says why one is not decoded', async () => {
     const rows = [
-      ['00 01', "too short for a schema's id"],
+      ['00 01', 'too short to contain a schema ID'],
       ['00 00 00 00 63 02', 'the schema registry has no schema 99'],
-      ['00 00 00 00 01 02 02', 'bytes are left over'],
+      ['00 00 00 00 01 02 02', 'extra bytes after the value'],
       ['00 00 00 00 02 80 b4 89 13 00', 'more than 50000 values'],
     ] as const;
     // Among the headers in JSON these two keys are the same text.

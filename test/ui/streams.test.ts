@@ -44,7 +44,7 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
       { consumerTag: 'invoices', arguments: tracking },
     );
     const page = await visitors().enter(`${nodes[0]!.http}/#/queues/%2F/events`);
-    await page.getByRole('heading', { name: /^Records of the last .* can be read$/ }).waitFor();
+    await page.getByRole('heading', { name: /^The stream contains records from the last .+$/ }).waitFor();
     await page.getByText('45 records', { exact: true }).waitFor();
     await page.getByText('25 records', { exact: true }).waitFor();
     const readers = page.getByRole('table', { name: 'Readers' });
@@ -97,7 +97,7 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
           publisher.sendToQueue('orders', Buffer.from(JSON.stringify({ order, state: 'paid' })));
         for (const [channel, held] of readers) for (const record of held.splice(0)) channel.ack(record);
       }
-      await page.getByText(/^Reader reports falls further behind/).waitFor();
+      await page.getByText(/^Reader reports is falling behind/).waitFor();
       await page.screenshot({ path: fileURLToPath(new URL('../../node/docs/images/stream.png', import.meta.url)) });
     },
   );

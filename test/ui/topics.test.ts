@@ -79,7 +79,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     for (const hash of ['#/topics', '#/queues?only=stream']) {
       await page.goto(at(hash));
       await row(page, 'Topics', 'payments 3 40').getByText('7 days').waitFor();
-      await row(page, 'Topics', 'clicks Stream').getByText('for ever').waitFor();
+      await row(page, 'Topics', 'clicks Stream').getByText('unlimited').waitFor();
     }
   });
 
@@ -88,9 +88,9 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await page.getByRole('heading', { name: 'stuck is up to 40 records behind' }).waitFor();
     await row(page, 'Readers', 'archive AMQP Connected 0').waitFor();
     await press(page, 'Chart the lag of billing');
-    await page.getByRole('img', { name: 'Records behind: billing 24' }).waitFor();
+    await page.getByRole('img', { name: 'Lag (records): billing 24' }).waitFor();
     await row(page, 'Readers', 'billing Kafka No members 24').getByRole('link', { name: '8 in partition 2' }).click();
-    await page.getByRole('heading', { name: 'Records of partition 2' }).waitFor();
+    await page.getByRole('heading', { name: 'Records in partition 2' }).waitFor();
     await page.locator('pre').getByText('"order": 8').waitFor();
     await row(page, 'Messages', '{"order":8,').getByText('customer-8').waitFor();
   });
@@ -106,7 +106,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
   it('do not call a group without offsets up to date', async () => {
     const page = await visitors().enter(at('#/groups'));
     await row(page, 'Consumer groups', 'up to 40').getByRole('link', { name: 'stuck' }).click();
-    await page.getByText('up to 40 records behind: it has committed no offset in 3 partitions').waitFor();
+    await page.getByText('up to 40 records behind: no committed offset in 3 partitions').waitFor();
     await row(page, 'Partitions', 'payments 2 none').getByRole('link', { name: 'none' }).click();
     await page.locator('pre').getByText('"order": 0').waitFor();
   });
@@ -127,7 +127,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await api('DELETE', 'queues/%2F/holed-1');
     const page = await visitors().enter(at('#/'));
     await page.getByRole('link', { name: 'Open topic', exact: true }).click();
-    await page.locator('[data-page="topic"]').getByText('Topic holed lacks partition 1').waitFor();
+    await page.locator('[data-page="topic"]').getByText('Topic holed is missing partition 1').waitFor();
     await api('DELETE', 'topics/%2F/holed');
   });
 
@@ -147,14 +147,14 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
   it('make and change a topic, and ask for its name before records are lost', async () => {
     const page = await visitors().enter(at('#/topics'));
     const retention = async () => (await api('GET', 'topics/%2F/audit')).body.retention;
-    await press(page, 'Make topic…');
+    await press(page, 'Create topic…');
     await page.getByLabel('Name', { exact: true }).fill('payments');
-    await press(page, 'Make topic');
+    await press(page, 'Create topic');
     await page.getByRole('alert').getByText("topic 'payments' in vhost '/' exists").waitFor();
     await page.getByLabel('Name', { exact: true }).fill('audit');
-    await press(page, 'Make topic');
+    await press(page, 'Create topic');
     await press(page, 'Add partitions…');
-    await page.getByLabel('Partitions in all').fill('25');
+    await page.getByLabel('Total number of partitions').fill('25');
     await press(page, 'Add partitions');
     await page.getByText('Virtual host /, 25 partitions').waitFor();
     await press(page, 'Next');
@@ -162,19 +162,19 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await write('audit', 24, 2);
     await page.getByText('2 records', { exact: true }).waitFor();
     await press(page, 'Change retention…');
-    await page.getByLabel('Keep records for').fill('');
+    await page.getByLabel('Retention time').fill('');
     await press(page, 'Change retention');
-    await page.getByRole('definition').getByText('for ever').waitFor();
+    await page.getByRole('definition').getByText('unlimited').waitFor();
     await press(page, 'Change retention…');
-    await page.getByLabel('Keep records for').fill('1.5');
-    await page.getByLabel('Most MiB').fill('512');
+    await page.getByLabel('Retention time').fill('1.5');
+    await page.getByLabel('Maximum size per partition').fill('512');
     await press(page, 'Change retention');
     await page.getByLabel('Type audit to confirm').fill('audit');
     expect(await retention()).toMatchObject({ milliseconds: null, bytes: null });
     await press(page, 'Shorten retention');
-    await page.getByRole('definition').getByText('36 hours, up to 512 MiB a partition').waitFor();
+    await page.getByRole('definition').getByText('36 hours, up to 512 MiB per partition').waitFor();
     await press(page, 'Delete topic…');
-    await page.getByText('2 records are lost for good').waitFor();
+    await page.getByText('2 records will be permanently deleted').waitFor();
     await page.getByLabel('Type audit to confirm').fill('audit');
     await press(page, 'Delete topic');
     await page.getByRole('heading', { name: 'Topics' }).waitFor();
@@ -187,15 +187,15 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await press(page, 'Delete topic…');
     await page.getByLabel('Type spare to confirm').fill('spare');
     await press(page, 'Delete topic');
-    await page.getByText('Topic spare is deleted.').waitFor();
+    await page.getByText('Topic spare deleted.').waitFor();
     await row(page, 'Topics', 'late').getByRole('link').click();
-    await page.getByRole('heading', { name: 'There are no records' }).waitFor();
+    await page.getByRole('heading', { name: 'The topic is empty' }).waitFor();
     await press(page, 'Live');
     await page.getByRole('button', { name: 'Paused' }).waitFor();
     await write('late', 0, 1);
     await expect.poll(async () => (await api('GET', 'topics/%2F/late')).body.records).toBe(1);
     await press(page, 'Delete topic…');
-    await page.getByText('1 record is lost for good').waitFor();
+    await page.getByText('1 record will be permanently deleted').waitFor();
   });
 
   it('keep the rows of a list in their places until the user sorts again', async () => {
@@ -206,7 +206,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await makeTopic('rank-a', 2);
     await row(page, 'Topics', 'rank-a 2').waitFor();
     expect(await names()).toEqual(['rank-a', 'rank-b']);
-    await press(page, 'Order has changed: sort again');
+    await press(page, 'Refresh sort order');
     await expect.poll(names).toEqual(['rank-b', 'rank-a']);
   });
 

@@ -15,7 +15,7 @@ describe.skipIf(hasNoBrowser)('transactions in the web UI', () => {
     const client = await producerOf('orders', 'shop-1');
     expect(await client.send('orders', 1, 'a', 'b')).toBe(0);
     const page = await visitors().enter(`${url()}/#/topics/%2F/orders`);
-    const hint = page.getByRole('status').filter({ hasText: /holds back 2 records .* of shop-1/ });
+    const hint = page.getByRole('status').filter({ hasText: /is blocking 2 records .* producer shop-1/ });
     await hint.getByRole('link', { name: 'Show transactions' }).click();
     await page.getByRole('row', { name: 'shop-1 open' }).getByRole('button', { name: 'Abort…' }).click();
     expect(await client.send('orders', 1, 'c')).toBe(0);

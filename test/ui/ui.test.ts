@@ -59,9 +59,9 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
   it('signs in to the page that was asked for, refuses a wrong password, holds on other nodes, and signs out', async () => {
     const page = await visitors().open(at('#/nodes'));
     await signIn(page, 'guest', 'wrong');
-    await page.getByRole('alert').getByText('The name or the password is wrong').waitFor();
+    await page.getByRole('alert').getByText('Incorrect username or password').waitFor();
     await signIn(page);
-    await page.getByRole('heading', { name: 'All 12 shards have a majority' }).waitFor();
+    await page.getByRole('heading', { name: 'All 12 shards have a quorum' }).waitFor();
     // Every protocol of every node.
     for (const protocol of ['amqp', 'http'])
       await until(async () => (await page.getByText(new RegExp(`^${protocol} 127\\.0\\.0\\.1:\\d+$`)).count()) === 3);
@@ -94,12 +94,12 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
       }, 100),
     );
     const page = await visitors().enter(at('#/queues/%2F/to-ship'));
-    const cause = page.getByRole('heading', { name: /^Grows by \d+ messages a second: its consumers are too slow$/ });
+    const cause = page.getByRole('heading', { name: /^Growing by \d+ messages per second: consumers are too slow$/ });
     await cause.waitFor({ timeout: 60_000 });
     await pause(trafficMilliseconds);
     await picture(page, 'queue');
     await page.goto(at('#/'));
-    await page.getByText(/Queue to-ship grows by \d+ messages a second/).waitFor({ timeout: 60_000 });
+    await page.getByText(/Queue to-ship is growing by \d+ messages per second/).waitFor({ timeout: 60_000 });
     await picture(page, 'overview');
     await page.goto(at('#/queues'));
     await page.getByRole('row', { name: /to-ship.*Growing/ }).waitFor({ timeout: 60_000 });
@@ -108,7 +108,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await Promise.all(connections.splice(1).map((connection) => connection.close()));
     await page.goto(at('#/queues/%2F/to-ship'));
     await page
-      .getByRole('heading', { name: /^Grows by \d+ messages a second: it has no consumer$/ })
+      .getByRole('heading', { name: /^Growing by \d+ messages per second: the queue has no consumers$/ })
       .waitFor({ timeout: 60_000 });
   });
 
@@ -124,11 +124,11 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     expect([await button.isDisabled(), await depth('precious')]).toEqual([true, 7]);
     await dialog.getByRole('textbox').fill('precious');
     await button.click();
-    await page.getByRole('status').getByText('precious is purged').waitFor();
+    await page.getByRole('status').getByText('Queue precious purged').waitFor();
     await page.locator('dt:text-is("Purged") + dd', { hasText: /^7Destroyed$/ }).waitFor();
     await settles('precious', 0);
     await page.getByRole('button', { name: 'Delete queue precious…' }).click();
-    await dialog.getByText('Its bindings are deleted too').waitFor();
+    await dialog.getByText('bindings will also be deleted').waitFor();
     await dialog.getByRole('button', { name: 'Delete queue' }).click();
     await page.getByRole('heading', { name: 'Queues' }).waitFor();
   });
@@ -142,10 +142,10 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     for (let sent = 0; sent < 3; sent++) channel.sendToQueue('leaving', Buffer.from('x'));
     await channel.waitForConfirms();
     const page = await visitors().enter(at('#/queues/%2F/leaving'));
-    await page.locator('dt:text-is("Still present") + dd', { hasText: /^3$/ }).waitFor();
+    await page.locator('dt:text-is("Still stored") + dd', { hasText: /^3$/ }).waitFor();
     await page.getByRole('button', { name: 'Delete queue leaving…' }).click();
     expect(await page.getByRole('dialog').innerText()).toContain(
-      '1 message is lost for good. 2 messages on the way to another queue will be lost only if that queue is missing. Its bindings',
+      "1 message will be permanently deleted. 2 messages in transit to another queue will be lost only if that queue does not exist. The queue's bindings",
     );
   });
 
@@ -160,8 +160,8 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.getByRole('button', { name: 'Publish…' }).click();
     await page.getByLabel('Properties').fill('{"headers": {"order": 1234567890123456789}}');
     await page.getByRole('button', { name: 'Publish message' }).click();
-    await page.getByRole('status').getByText('The message is published').waitFor();
-    await page.getByRole('button', { name: 'Look again' }).click();
+    await page.getByRole('status').getByText('Message published').waitFor();
+    await page.getByRole('button', { name: 'Refresh' }).click();
     await page.getByRole('button', { name: 'Properties' }).click();
     await page.getByText('"order": "1234567890123456789"').waitFor();
   });
@@ -169,9 +169,12 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
   it('does not replace permissions that are added a second time', async () => {
     const page = await visitors().enter(at('#/admin/users'));
     await page.getByRole('button', { name: 'Add permissions' }).click();
-    await page.getByLabel('Publish').fill('');
+    await page.getByLabel('Write (publish)').fill('');
     await page.getByRole('button', { name: 'Set permissions' }).click();
-    await page.getByRole('alert').getByText('A permission of guest in / already exists.').waitFor();
+    await page
+      .getByRole('alert')
+      .getByText('A permission entry for user guest in virtual host / already exists.')
+      .waitFor();
   });
 
   it('removes a node that leaves single copies only if that is accepted', async () => {
@@ -201,7 +204,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
       await channel.bindQueue('crowded', 'crowd', key, { text: key.repeat(60_000) });
     for (const path of ['#/exchanges/%2F/crowd', '#/queues/%2F/crowded']) {
       const page = await visitors().enter(at(path));
-      await page.getByText('There are too many bindings for this page').waitFor();
+      await page.getByText('There are too many bindings to show here').waitFor();
       expect(await page.getByText('No bindings').count()).toBe(0);
       await page.close();
     }
@@ -221,7 +224,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await dialog.getByLabel('Properties').fill(JSON.stringify({ headers: { [markup]: markup } }));
     await dialog.getByRole('button', { name: 'Publish message' }).click();
     await dialog.waitFor({ state: 'detached' });
-    await page.getByRole('button', { name: /^(Look|Take)/ }).click();
+    await page.getByRole('button', { name: 'Refresh' }).click();
     await page.locator('pre').getByText('<script>alert(2)</script>').waitFor();
     await page.getByRole('button', { name: 'Properties' }).click();
     await page.locator('pre').getByText('onerror').waitFor();
@@ -242,16 +245,16 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     const page = await visitors().enter(at('#/dead-letters'));
     const row = page.getByRole('row', { name: /^sad .*rejected by a consumer/ });
     await until(async () => {
-      await page.getByRole('button', { name: 'Look again' }).click();
+      await page.getByRole('button', { name: 'Refresh' }).click();
       return row.isVisible();
     }, 20_000);
-    await row.getByRole('button', { name: 'Return one' }).click();
-    await page.getByRole('status').getByText('One message is back in sad').waitFor();
+    await row.getByRole('button', { name: 'Replay one' }).click();
+    await page.getByRole('status').getByText('1 message replayed to sad').waitFor();
     await settles('sad', 1);
     await settles('sad.dead', 2);
-    await row.getByRole('button', { name: 'Return all…' }).click();
-    await page.getByRole('dialog').getByRole('button', { name: 'Return all' }).click();
-    await page.getByRole('status').getByText('2 messages returned to sad').waitFor();
+    await row.getByRole('button', { name: 'Replay all…' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Replay all' }).click();
+    await page.getByRole('status').getByText('2 messages replayed to sad').waitFor();
     await settles('sad', 3);
     await settles('sad.dead', 0);
   });
@@ -270,16 +273,16 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     const redrive = async (pace: string) => {
       await page.getByRole('button', { name: 'Redrive…' }).click();
       const dialog = page.getByRole('dialog');
-      await dialog.getByLabel('Messages a second at most').fill(pace);
+      await dialog.getByLabel('Maximum messages per second').fill(pace);
       await dialog.getByRole('button', { name: 'Redrive messages' }).click();
     };
     // Redrives one message a second: there is time to cancel it.
     await redrive('1');
-    await page.getByRole('button', { name: 'Cancel the redrive' }).click();
+    await page.getByRole('button', { name: 'Cancel redrive' }).click();
     await page.getByText('The last redrive was cancelled').waitFor();
     expect(await depth('tired.dead')).toBeGreaterThan(0);
     await redrive('10000');
-    await page.getByText('The last redrive is done').waitFor();
+    await page.getByText('The last redrive completed').waitFor();
     await settles('tired', count);
     await settles('tired.dead', 0);
   });
@@ -376,7 +379,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     third!.start();
     await cluster().waitHealthy();
     await own!.kill('SIGKILL');
-    const banner = page.getByRole('status').filter({ hasText: 'Not live since' });
+    const banner = page.getByRole('status').filter({ hasText: 'Disconnected since' });
     await banner.waitFor({ timeout: 30_000 });
     // The rows that were there stay.
     await page.getByRole('row', { name: /^n3/ }).waitFor();

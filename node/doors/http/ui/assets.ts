@@ -100,7 +100,7 @@ function pageOf(folder: string, names: readonly string[], imports: readonly (rea
 <script type="importmap">${map}</script>
 ${preloads.join('\n')}
 <body>
-<noscript>This page needs JavaScript. Without it: <a href="health">/health</a>, <a href="cluster">/cluster</a>, <a href="metrics">/metrics</a>.</noscript>
+<noscript>The web UI requires JavaScript. These pages work without JavaScript: <a href="health">/health</a>, <a href="cluster">/cluster</a>, <a href="metrics">/metrics</a>.</noscript>
 <script type="module" src="${folder}/main.js"></script>
 </html>
 `;

@@ -85,7 +85,7 @@ export class Ui {
         await this.#beginAtProvider(request, response, new URLSearchParams(query));
       else if (path === callbackPath && isRead)
         await this.#finishAtProvider(request, response, new URLSearchParams(query));
-      else if (path !== '/ui/session') throw new BrokerError('not-found', `the web UI has no ${path}`);
+      else if (path !== '/ui/session') throw new BrokerError('not-found', `the web UI has no page or file ${path}`);
       else if (isRead) reply(response, 200, await this.#describe(request, this.#sessionOf(request)));
       else if (method === 'POST') await this.#signIn(request, response);
       else if (method === 'DELETE') await this.#signOut(request, response);
@@ -123,18 +123,18 @@ export class Ui {
 
   #management(): Management {
     const management = this.#sources.management();
-    if (management === null) throw new BrokerError('unavailable', 'this node serves no clients yet');
+    if (management === null) throw new BrokerError('unavailable', 'this node is not ready to serve clients yet');
     return management;
   }
 
   async #signIn(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (senderOf(request.headers) === 'other page')
-      throw new BrokerError('access-refused', 'web pages of other sites may not sign in here');
+      throw new BrokerError('access-refused', 'sign-in requests from other websites are not allowed');
     const { authentication } = this.#management();
     const { user, password } = await readCredentials(request, credentialsBytesMax + this.#options.tokenBytesMax);
     const principal = await authentication.login(user, password, request);
     if (!mayDo(principal, watching)) {
-      const error = new BrokerError('access-refused', `user '${user}' needs the tag management for this`);
+      const error = new BrokerError('access-refused', `user '${user}' needs the management tag to use the web UI`);
       throw authentication.withoutTag(principal, request, error);
     }
     const token = authentication.sessions.open(principal);
@@ -169,7 +169,7 @@ export class Ui {
 
   async #signOut(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (senderOf(request.headers) === 'other page')
-      throw new BrokerError('access-refused', 'web pages of other sites may not sign out here');
+      throw new BrokerError('access-refused', 'sign-out requests from other websites are not allowed');
     const { authentication } = this.#management();
     const session = authentication.session(request);
     // Without a quorum the browser must still lose its cookie soon. Status 202 then says that the other nodes learn of the sign-out later.
@@ -187,21 +187,28 @@ export class Ui {
   #open(request: IncomingMessage, response: ServerResponse, query: URLSearchParams): void {
     const { authentication } = this.#management();
     const session = authentication.session(request);
-    if (session === null) throw new BrokerError('login-refused', 'sign in first');
+    if (session === null) throw new BrokerError('login-refused', 'you are not signed in');
     authentication.checkPlace(session.principal, request);
     this.#checkTag(session.principal, request);
     const paths = query.getAll('path');
     if (paths.length === 0 || paths.length > pathsMax)
-      throw new BrokerError('precondition-failed', `a stream has 1 to ${pathsMax} paths, not ${paths.length}`);
+      throw new BrokerError(
+        'precondition-failed',
+        `a request for live updates must have 1 to ${pathsMax} paths, but this request has ${paths.length}`,
+      );
     const wrong = paths.find((path) => !livePath.test(path));
-    if (wrong !== undefined) throw new BrokerError('precondition-failed', `${wrong} cannot be watched`);
+    if (wrong !== undefined)
+      throw new BrokerError('precondition-failed', `live updates are not available for ${wrong}`);
     const viewerOf = ({ principal }: Session) => ({ principal, version: authentication.sessions.accessVersion });
     const viewer = () => {
       const known = authentication.session(request);
       return known === null || !mayDo(known.principal, watching) ? null : viewerOf(known);
     };
     if (this.#live.open(response, { login: session.id, viewer }, viewerOf(session), paths)) return;
-    reply(response, 429, { error: 'too-many-streams', reason: 'ask every few seconds instead' });
+    reply(response, 429, {
+      error: 'too-many-streams',
+      reason: 'too many live update streams are open; poll every few seconds instead',
+    });
   }
 
   async #read(principal: Session['principal'], path: string) {
@@ -216,7 +223,9 @@ async function readCredentials(
   bytesMax: number,
 ): Promise<{ readonly user: string; readonly password: string }> {
   const body = await receive(request, bytesMax).catch((error: BrokerError) => {
-    throw error.code === 'content-too-large' ? new BrokerError(error.code, 'name and password are too long') : error;
+    throw error.code === 'content-too-large'
+      ? new BrokerError(error.code, 'the username or password is too long')
+      : error;
   });
   let given: unknown;
   try {
@@ -226,7 +235,10 @@ async function readCredentials(
   }
   const { user, password } = (given ?? {}) as { readonly user?: unknown; readonly password?: unknown };
   if (typeof user !== 'string' || typeof password !== 'string')
-    throw new BrokerError('precondition-failed', 'user and password are needed, as JSON');
+    throw new BrokerError(
+      'precondition-failed',
+      'the request body must be JSON with the strings "user" and "password"',
+    );
   return { user, password };
 }
 
@@ -248,7 +260,7 @@ function replyPage(response: ServerResponse, { detail, httpStatus }: BrokerError
   const text = detail.replace(/[&<>"]/g, (character) => escapes[character]!);
   const back = path === callbackPath ? '../../' : '../';
   const bytes = Buffer.from(
-    `<!doctype html><meta charset="utf-8"><title>Sign in</title><p>You are not signed in: ${text}.</p><p><a href="${back}">Back</a></p>`,
+    `<!doctype html><meta charset="utf-8"><title>Sign in</title><p>Sign-in failed: ${text}.</p><p><a href="${back}">Back</a></p>`,
   );
   response.writeHead(httpStatus, {
     'content-type': 'text/html; charset=utf-8',

@@ -33,15 +33,15 @@ export function AdminPage({ route: { page } }: { route: Route }) {
 }
 
 function Definitions() {
-  const why = hasTag() ? undefined : 'Needs the tag administrator';
+  const why = hasTag() ? undefined : 'Requires the administrator tag';
   const [hasSecrets, setSecrets] = useState(false);
   const save = async () => {
     const definitions = await ask(`api/definitions?secrets=${hasSecrets}`);
     saveAs(new Blob([JSON.stringify(definitions, null, 2)], { type: 'application/json' }), 'definitions.json');
-    return 'The definitions are in your downloads.';
+    return 'Definitions downloaded.';
   };
   return html`<h1>Definitions</h1><div class="panel pad stack">
-    <p>Definitions are all virtual hosts, users, permissions, policies, and durable queues, exchanges and bindings, without messages. RabbitMQ can import the file too.</p>
-    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> With the secrets of pushes, shovels and upstreams, for a backup</label>
+    <p>A definitions file contains all virtual hosts, users, permissions and policies, and all durable queues, exchanges and bindings. It contains no messages. RabbitMQ can also import the file.</p>
+    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> Include the secrets of pushes, shovels and federation upstreams (needed for a backup)</label>
     <div class="tools"><button class="btn first" disabled=${why !== undefined} title=${why} onClick=${() => doNow(save)}>Download definitions</button><button class="btn" disabled=${why !== undefined} title=${why} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
 }

@@ -8,7 +8,7 @@ import { Table } from './table.ts';
 
 const filters = [
   ['user', 'User'],
-  ['event', 'Event, such as deleteQueue'],
+  ['event', 'Event (e.g. deleteQueue)'],
   ['object', 'Queue or exchange'],
 ] as const;
 
@@ -18,7 +18,7 @@ const columns = [
   { title: 'Event', cell: ({ event }: AuditEntry) => event },
   { title: 'Object', kind: 'name', cell: ({ object = '' }: AuditEntry) => object },
   { title: 'Virtual host', kind: 'w3', cell: ({ vhost = '' }: AuditEntry) => vhost },
-  { title: 'From', kind: 'w2', cell: ({ remote_address: address }: AuditEntry) => address },
+  { title: 'Client address', kind: 'w2', cell: ({ remote_address: address }: AuditEntry) => address },
   { title: 'Node', kind: 'w3', cell: ({ node }: AuditEntry) => node },
   { title: 'Result', kind: 'name', cell: ({ result }: AuditEntry) => result },
 ];
@@ -31,9 +31,9 @@ export function AuditLog() {
     setWanted({ ...wanted, [name]: (event.target as HTMLInputElement).value.trim() });
   return html`<div class="head"><h1>Audit log</h1><div class="tools">
       ${filters.map(([name, label]) => html`<input type="search" aria-label=${label} placeholder=${label} spellcheck=${false} onChange=${choose(name)} />`)}
-      <button class="btn" onClick=${log.again}>Look again</button></div></div>
+      <button class="btn" onClick=${log.again}>Refresh</button></div></div>
     ${log.problem !== null && html`<p class="panel pad" role="alert">${log.problem}</p>`}
-    ${log.problem === null && html`<div class="panel"><${Table} label="Audit log" columns=${columns} rows=${log.rows ?? []} keyOf=${keyOf} empty=${log.rows === null ? undefined : 'No entry matches.'} /></div>`}`;
+    ${log.problem === null && html`<div class="panel"><${Table} label="Audit log" columns=${columns} rows=${log.rows ?? []} keyOf=${keyOf} empty=${log.rows === null ? undefined : 'No matching entries.'} /></div>`}`;
 }
 
 const keyOf = ({ time, node, user, event, object }: AuditEntry): string => `${time} ${node} ${user} ${event} ${object}`;

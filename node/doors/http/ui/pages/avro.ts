@@ -63,7 +63,8 @@ function compile(schema: unknown, namespace: string, types: Types, level: number
   }
   if (Array.isArray(schema)) {
     const branches = schema.map((branch) => inner(branch));
-    return (reader, depth) => (branches[Number(reader.zigzag())] ?? fail('a union has no such branch'))(reader, depth);
+    return (reader, depth) =>
+      (branches[Number(reader.zigzag())] ?? fail('a union index is out of range'))(reader, depth);
   }
   const definition: Definition = Object(schema);
   const ownName = () => fullName(textOf(definition.namespace ?? namespace), textOf(definition.name));
@@ -84,7 +85,9 @@ function compile(schema: unknown, namespace: string, types: Types, level: number
     }
     case 'enum': {
       const symbols = listOf(definition.symbols).map((symbol) => JSON.stringify(textOf(symbol)));
-      return define((reader) => reader.repeat(symbols[Number(reader.zigzag())] ?? fail('an enum has no such symbol')));
+      return define((reader) =>
+        reader.repeat(symbols[Number(reader.zigzag())] ?? fail('an enum index is out of range')),
+      );
     }
     case 'array': {
       const read = inner(definition.items);

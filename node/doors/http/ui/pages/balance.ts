@@ -28,7 +28,7 @@ export function Balance({ queue: { message_balance: balance } }: { queue: Queue 
   const reasons = (Object.keys(rows) as Reason[]).filter((reason) => removed[reason] > 0);
   return html`<div class="panel"><h2>Message balance</h2><dl class="kv">
     <dt>Received</dt><dd>${count(received)}</dd>
-    <dt>Still present</dt><dd>${count(present)}</dd>
+    <dt>Still stored</dt><dd>${count(present)}</dd>
     ${reasons.map((reason) => {
       const [label, isDestroyed] = rows[reason];
       return html`<dt>${label}</dt><dd>${count(removed[reason])}${isDestroyed && html`<span class="tag warn">Destroyed</span>`}</dd>`;

@@ -9,12 +9,15 @@ const letterOf = (kind: string): string => (kind === 'queue' ? 'q' : 'e');
 
 /** The key and the arguments of a subscription are internal to SNS. */
 export const bindingLabel = (binding: Binding): string =>
-  'x-sns' in binding.arguments ? 'subscription of SNS' : binding.routing_key + conditionsOf(binding);
+  'x-sns' in binding.arguments ? 'SNS subscription' : binding.routing_key + conditionsOf(binding);
 
 function conditionsOf({ arguments: table }: Binding): string {
   const selector = table['x-jms-selector'] ?? table.rjms_erlang_selector;
   const client = table['x-jms-no-local'];
-  return (selector === undefined ? '' : ` where ${selector}`) + (client === undefined ? '' : `, not from ${client}`);
+  return (
+    (selector === undefined ? '' : ` where ${selector}`) +
+    (client === undefined ? '' : `, except messages from ${client}`)
+  );
 }
 
 export function bindingRemoval({
@@ -27,7 +30,7 @@ export function bindingRemoval({
 }: Binding): void {
   ask({
     title: `Unbind ${destination} from ${source}?`,
-    text: `Exchange ${source} no longer sends messages ${key === '' ? 'by this binding' : `with the routing key ${key}`} to ${kind} ${destination}. Messages that are already in queues stay there.`,
+    text: `Exchange ${source} will no longer route messages ${key === '' ? 'through this binding' : `with the routing key ${key}`} to ${kind} ${destination}. Messages that are already in queues are not affected.`,
     button: 'Unbind',
     isDanger: true,
     run: async () => {
@@ -41,13 +44,15 @@ export function bindTo(vhost: string, exchange: string, type: string): void {
   ask({
     title: `Bind to exchange ${exchange}`,
     fields: [
-      { name: 'kind', label: 'Destination', type: 'choice', choices: ['queue', 'exchange'], value: 'queue' },
-      { name: 'name', label: 'Name of the queue or exchange' },
+      { name: 'kind', label: 'Destination type', type: 'choice', choices: ['queue', 'exchange'], value: 'queue' },
+      { name: 'name', label: 'Queue or exchange name' },
       {
         name: 'key',
         label: 'Routing key',
         optional: true,
-        ...(type === 'topic' ? { help: '* matches one word, # any number of words, as in order.*.paid' } : {}),
+        ...(type === 'topic'
+          ? { help: '* matches one word and # matches zero or more words. Example: order.*.paid' }
+          : {}),
       },
       {
         name: 'arguments',
@@ -61,7 +66,7 @@ export function bindTo(vhost: string, exchange: string, type: string): void {
     run: async ({ kind = 'queue', name = '', key, arguments: table = '' }) => {
       const path = apiPath('bindings', vhost, 'e', exchange, letterOf(kind), name);
       await post(path, { routing_key: key, arguments: readTable(table, 'Arguments') });
-      return `${name} is bound to ${exchange}.`;
+      return `${name} is now bound to ${exchange}.`;
     },
   });
 }
@@ -73,6 +78,6 @@ const tooLong = 413;
 export function whyNoList(answer: Answer<readonly Binding[]> | null): string | null {
   if (answer === null) return 'Loading…';
   if (answer.status === 200) return null;
-  if (answer.status === tooLong) return 'There are too many bindings for this page. "warren bindings" lists them.';
-  return `The bindings are not known: ${(answer.body as unknown as { reason?: string }).reason}`;
+  if (answer.status === tooLong) return 'There are too many bindings to show here. Run "warren bindings" to list them.';
+  return `Cannot load the bindings: ${(answer.body as unknown as { reason?: string }).reason}`;
 }

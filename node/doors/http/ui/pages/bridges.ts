@@ -36,7 +36,7 @@ export const states: Readonly<Record<Push['state'], readonly [title: string, kin
 };
 
 /** For shovels and links, either end of which can be the cause. */
-export const passingStates = { ...states, down: ['Held up', 'bad'] } as const;
+export const passingStates = { ...states, down: ['Stalled', 'bad'] } as const;
 
 export const ageOf = (time: number): string => duration((Date.now() - time) / 1000);
 export const keyOf = ({ vhost, name }: Named): string => `${vhost}\n${name}`;
@@ -45,21 +45,21 @@ export const keyOf = ({ vhost, name }: Named): string => `${vhost}\n${name}`;
 export function obstacleOf({ reason, hint, paused }: Omit<Bridge, 'definition'>): string | null {
   // A reason can begin with a host name, which keeps its case.
   if (reason !== null) return `Cause: ${reason}. ${sentence(hint!)}`;
-  return paused ? 'Messages wait until it is resumed.' : null;
+  return paused ? 'No messages are sent until you click Resume.' : null;
 }
 
 export const stateCell = ([title, kind]: readonly string[], advice: string | null) =>
   html`<span class=${`tag lone ${kind}`}>${title}</span><small>${advice}</small>`;
 
 export function button(title: string, run: () => void, kind = '') {
-  const why = hasTag('policymaker') ? undefined : 'Needs the tag policymaker';
+  const why = hasTag('policymaker') ? undefined : 'Requires the policymaker tag';
   return html`<button class=${`btn ${kind}`} disabled=${why !== undefined} title=${why} onClick=${run}>${title}</button>`;
 }
 
 export function pauseButton(component: Component, { vhost, name, paused }: Named & Pick<Bridge, 'paused'>, kind = '') {
   const { title, prefix } = kinds[component];
   const verb = paused ? 'resume' : 'pause';
-  const run = () => post(apiPath(...prefix, vhost, name, verb)).then(() => `${title} ${name} is ${verb}d.`);
+  const run = () => post(apiPath(...prefix, vhost, name, verb)).then(() => `${title} ${name} ${verb}d.`);
   return button(paused ? 'Resume' : 'Pause', () => doNow(run), kind);
 }
 
@@ -68,7 +68,7 @@ export function deleteButton(component: Component, { vhost, name }: Named, text:
   const run = async () => {
     await remove(apiPath('parameters', component, vhost, name));
     go(linkTo(kinds[component].page));
-    return `${kinds[component].title} ${name} is deleted.`;
+    return `${kinds[component].title} ${name} deleted.`;
   };
   const dialog = { title: `Delete ${noun} ${name}?`, text, button: `Delete ${noun}`, isDanger: true, run };
   return button('Delete…', () => ask(dialog), `danger ${kind}`);
@@ -89,7 +89,7 @@ export function useBridgesOfQueue<Row extends Bridge>(
   if (answer?.status !== 200 || answer.body.items.length === 0) return null;
   const { items, total_count: total } = answer.body;
   const { plural } = kinds[component];
-  return html`<div class="panel"><h2>${plural}${total > items.length && `: the first ${items.length} of ${count(total)}`}</h2>
+  return html`<div class="panel"><h2>${plural}${total > items.length && ` (first ${items.length} of ${count(total)})`}</h2>
     <${Table} label=${plural} columns=${columns} rows=${items} keyOf=${keyOf} /></div>`;
 }
 
@@ -127,5 +127,5 @@ const panels = ({ headline, figures, advice, activity }: Facts, { definition }: 
       )}</dl></div></div>`;
 
 export const runnerFacts = ({ node, skipped }: Pick<Push, 'node' | 'skipped'>) =>
-  html`<dt>Runs on</dt><dd>${node ? `${node}; the counts begin anew when it moves` : dash}</dd>
-    ${!!skipped && html`<dt>Removed by retention before their turn</dt><dd>${count(skipped)}</dd>`}`;
+  html`<dt>Runs on</dt><dd>${node ? `${node} (the counters reset after a move to another node)` : dash}</dd>
+    ${!!skipped && html`<dt>Records removed by retention before they were sent</dt><dd>${count(skipped)}</dd>`}`;

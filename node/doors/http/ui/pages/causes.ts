@@ -1,7 +1,7 @@
 // Explains the state of a queue: one sentence, the step where messages wait, and what to do. Pure.
 
 import type { Queue } from '../../../../http-answers/index.ts';
-import { count, counted, duration, type Known, rate } from './format.ts';
+import { count, counted, duration, type Known, rate, unreachable } from './format.ts';
 
 /** The steps that a message takes. */
 export type Step = 'published' | 'ready' | 'held' | 'acknowledged';
@@ -40,12 +40,12 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch, isOnly
   const held = queue.messages_unacknowledged ?? 0;
   const consumers: Known<number> = queue.consumers;
   if (isDown(queue)) return unavailable(queue);
-  const grows = isGrowing(growth) ? `Grows by ${rate(growth)} messages a second` : null;
+  const grows = isGrowing(growth) ? `Growing by ${perSecond(growth)}` : null;
   if (isOnlyPushed(queue)) return bridged(ready + held, grows, 'pushes', 'pushed');
-  if (isOnlyShovelled) return bridged(ready + held, grows, 'shovels', 'shovelled');
+  if (isOnlyShovelled) return bridged(ready + held, grows, 'shovels', 'shoveled');
   // Clients that pop or get messages are no consumers.
   if (consumers === 0 && outRate) {
-    const taken = `take ${rate(outRate)} messages a second`;
+    const taken = `are fetching ${perSecond(outRate)}`;
     return {
       headline: grows === null ? `Clients ${taken}` : `${grows}: clients ${taken}`,
       blocked: grows === null ? null : 'ready',
@@ -53,14 +53,15 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch, isOnly
     };
   }
   if (consumers === 0) {
-    if (grows !== null) return { headline: `${grows}: it has no consumer`, blocked: 'ready', advice: startConsumer };
+    if (grows !== null)
+      return { headline: `${grows}: the queue has no consumers`, blocked: 'ready', advice: startConsumer };
     if (ready > 0)
       return {
-        headline: `${counted(ready, 'message')} wait${ready === 1 ? 's' : ''}: there is no consumer`,
+        headline: `${counted(ready, 'message')} waiting: the queue has no consumers`,
         blocked: 'ready',
         advice: startConsumer,
       };
-    return { headline: 'Empty, and without a consumer', blocked: null, advice: null };
+    return { headline: 'No ready messages and no consumers', blocked: null, advice: null };
   }
   const isFull = typeof prefetch === 'number' && held >= prefetch && held > 0;
   const isStuck = held > 0 && outRate === 0;
@@ -72,67 +73,78 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch, isOnly
     details.every(({ selector }) => selector !== undefined)
   )
     return {
-      headline: `${grows ?? `${counted(ready, 'message')} wait${ready === 1 ? 's' : ''}`}: all consumers have selectors`,
+      headline: `${grows ?? `${counted(ready, 'message')} waiting`}: all consumers have selectors`,
       blocked: grows === null ? null : 'ready',
       advice:
-        'A message that no selector takes stays in the queue. Start a consumer for it, or give the queue a time to live.',
+        'Messages that match no selector remain in the queue. Start a consumer for these messages, or set a message TTL on the queue.',
     };
   if (grows !== null) {
     if (isStuck)
-      return { headline: `${grows}: its consumers acknowledge nothing`, blocked: 'held', advice: stuckConsumer(held) };
+      return {
+        headline: `${grows}: consumers are not acknowledging messages`,
+        blocked: 'held',
+        advice: stuckConsumer(held),
+      };
     const advice = consumersNeeded(publishRate, outRate, consumers);
     if (isFull || prefetch === undefined)
-      return { headline: `${grows}: its consumers are too slow`, blocked: 'held', advice };
-    return { headline: `${grows}: more messages arrive than its consumers take`, blocked: 'ready', advice };
+      return { headline: `${grows}: consumers are too slow`, blocked: 'held', advice };
+    return { headline: `${grows}: messages arrive faster than they are consumed`, blocked: 'ready', advice };
   }
   if (ready > 0 && isStuck)
     return {
-      headline: `${counted(ready, 'message')} wait: its consumers acknowledge nothing`,
+      headline: `${counted(ready, 'message')} waiting: consumers are not acknowledging messages`,
       blocked: 'held',
       advice: stuckConsumer(held),
     };
   if (ready > 0 && growth !== undefined && growth <= -growthMin)
     return {
-      headline: `Shrinks by ${rate(-growth)} messages a second: empty in about ${duration(ready / -growth)}`,
+      headline: `Shrinking by ${perSecond(-growth)}: the queue will be empty in about ${duration(ready / -growth)}`,
       blocked: null,
       advice: null,
     };
   if (ready > 0)
     return {
-      headline: `${counted(ready, 'message')} wait${ready === 1 ? 's' : ''}, and the number stays about the same`,
+      headline: `${counted(ready, 'message')} waiting: the backlog is stable`,
       blocked: null,
       advice: null,
     };
   if (held > 0)
     return {
-      headline: `Its consumers keep up: ${counted(held, 'message')} with them, none waiting`,
+      headline: `Consumers are keeping up: ${counted(held, 'unacked message')}, none waiting`,
       blocked: null,
       advice: null,
     };
-  return { headline: 'Empty: its consumers keep up', blocked: null, advice: null };
+  return { headline: 'Consumers are keeping up: the queue is empty', blocked: null, advice: null };
 }
 
 /** The table of pushes or shovels has the advice. */
 function bridged(messages: number, grows: string | null, bridges: string, moved: string): Diagnosis {
-  if (grows !== null) return { headline: `${grows}: its ${bridges} do not keep up`, blocked: 'ready', advice: null };
+  if (grows !== null)
+    return { headline: `${grows}: the queue's ${bridges} are not keeping up`, blocked: 'ready', advice: null };
   const headline =
-    messages === 0 ? `Empty: nothing waits to be ${moved}` : `${counted(messages, 'message')} to be ${moved}`;
+    messages === 0 ? `No messages waiting to be ${moved}` : `${counted(messages, 'message')} waiting to be ${moved}`;
   return { headline, blocked: null, advice: null };
 }
 
-const startConsumer = 'Start a consumer, or find out why the last one stopped.';
+const perSecond = (value: Known<number>): string =>
+  `${rate(value)} message${rate(value) === '1' ? '' : 's'} per second`;
+
+const startConsumer = 'Start a consumer, or find out why the last consumer stopped.';
 
 const stuckConsumer = (held: number): string =>
-  `Consumers hold ${count(held)} messages and acknowledge none. Check whether a consumer hangs, or forgets to acknowledge.`;
+  `Consumers have ${counted(held, 'unacked message')} and are not acknowledging any. Check whether a consumer is stuck or never sends acknowledgements.`;
 
 function unavailable({ members, online }: Queue): Diagnosis {
   const gone = (members ?? []).filter((name) => !(online ?? []).includes(name));
   const [headline, advice] =
     gone.length === 0
-      ? ['Unavailable: its shard has no leader', 'A leader is elected within seconds. Publishers wait until then.']
+      ? [
+          "Unavailable: the queue's shard has no leader",
+          'Electing a leader takes a few seconds. Publishers are blocked until then.',
+        ]
       : [
-          `Unavailable: ${gone.join(' and ')} ${gone.length === 1 ? 'does' : 'do'} not answer`,
-          `Start ${gone.join(' or ')}. Publishers wait until then; confirmed messages stay on disk.`,
+          `Unavailable: ${unreachable(gone)}`,
+          `Start ${gone.join(' or ')}. Publishers are blocked until then. Confirmed messages remain on disk.`,
         ];
   return { headline, blocked: 'published', advice };
 }
@@ -141,5 +153,5 @@ function consumersNeeded(publishRate: Known<number>, outRate: Known<number>, con
   if (!publishRate || !outRate || !consumers) return null;
   const needed = Math.ceil((publishRate * consumers) / outRate);
   if (needed <= consumers) return null;
-  return `About ${count(needed)} consumers as fast as the present ${consumers === 1 ? 'one' : count(consumers)} would keep up.`;
+  return `At the current rate per consumer, the queue needs about ${count(needed)} consumers instead of ${count(consumers)}.`;
 }

@@ -35,10 +35,10 @@ const columns = (showsVhost: boolean): readonly Column<Connection>[] => [
     sort: 'user_provided_name',
     cell: (
       row,
-    ) => html`<button class="link" title="Close…" onClick=${() => closeConnection(row)}>${visibleName(titleOf(row))}</button>${isBlocked(row) && html`<span class="tag warn">Publisher waits</span>`}
+    ) => html`<button class="link" title="Close…" onClick=${() => closeConnection(row)}>${visibleName(titleOf(row))}</button>${isBlocked(row) && html`<span class="tag warn">Blocked</span>`}
       <small class="sub">${addressOf(row)}</small>`,
   },
-  { title: 'From', kind: 'w3', sort: 'peer_host', cell: addressOf },
+  { title: 'Address', kind: 'w3', sort: 'peer_host', cell: addressOf },
   { title: 'User', kind: 'w2', sort: 'user', cell: ({ user }) => user ?? dash },
   showsVhost
     ? { title: 'Virtual host', kind: 'w3', sort: 'vhost', cell: ({ vhost }) => vhost ?? dash }
@@ -73,21 +73,21 @@ export function ConnectionsPage({ route }: { route: Route }) {
     const timer = setInterval(() => draw((times) => times + 1), drawMilliseconds);
     return () => clearInterval(timer);
   }, []);
-  return html`<${PagedList} route=${route} list="connections" title="Connections" filter="Part of a connection's name" columns=${columns}
-    keyOf=${({ name, node }: Connection) => `${node} ${name}`} empty="No client is connected." />`;
+  return html`<${PagedList} route=${route} list="connections" title="Connections" filter="Filter by connection name" columns=${columns}
+    keyOf=${({ name, node }: Connection) => `${node} ${name}`} empty="No clients are connected." />`;
 }
 
 export function closeConnection(connection: Connection): void {
   const title = titleOf(connection);
   const { user } = connection;
   ask({
-    title: `Close the connection of ${title}?`,
-    text: `Unacknowledged messages return to their queues. Most clients reconnect at once${user ? `: to prevent that, first remove the permissions of user ${user}` : ''}.`,
+    title: `Close connection ${title}?`,
+    text: `Unacked messages will be requeued. Most clients reconnect immediately${user ? `. To prevent a reconnect, first remove the permissions of user ${user}` : ''}.`,
     button: 'Close connection',
     isDanger: true,
     run: async () => {
       await remove(apiPath('connections', connection.name));
-      return `The connection of ${title} is closed.`;
+      return `Connection ${title} closed.`;
     },
   });
 }

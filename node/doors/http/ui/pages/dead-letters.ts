@@ -13,8 +13,8 @@ import { Table } from './table.ts';
 const reasons: Readonly<Record<string, string>> = {
   rejected: 'rejected by a consumer',
   expired: 'expired',
-  maxlen: 'the queue was full',
-  delivery_limit: 'failed too many deliveries',
+  maxlen: 'queue length limit reached',
+  delivery_limit: 'delivery limit reached',
 };
 
 const ago = (at: number): string => `${duration(Math.max(0, Date.now() - at) / 1000)} ago`;
@@ -34,10 +34,10 @@ export function DeadLettersPage() {
       ? 'Dead letters'
       : total === 0
         ? 'No dead letters'
-        : `${isWhole ? '' : 'Over '}${count(total)} dead letters`;
+        : `${isWhole ? '' : 'At least '}${counted(total, 'dead letter')}`;
   const columns = [
     {
-      title: 'From queue',
+      title: 'Source queue',
       kind: 'name',
       cell: ({
         vhost,
@@ -45,13 +45,13 @@ export function DeadLettersPage() {
         exchange,
         routing_key: key,
       }: DeadLetters) => html`<a href=${linkTo('queues', vhost, from)}>${visibleName(from)}</a>
-        <small>${exchange === '' ? 'published directly to the queue' : `through exchange ${exchange}, for example with key ${key || '(none)'}`}</small>`,
+        <small>${exchange === '' ? 'published directly to the queue' : `published to exchange ${exchange}, for example with routing key ${key || '(none)'}`}</small>`,
     },
-    { title: 'Why', kind: 'w2', cell: ({ reason }: DeadLetters) => reasons[reason] ?? reason },
+    { title: 'Reason', kind: 'w2', cell: ({ reason }: DeadLetters) => reasons[reason] ?? reason },
     { title: 'Messages', kind: 'n', cell: countOf },
     { title: 'Latest', kind: 'n w2', cell: ({ last }: DeadLetters) => ago(last) },
     {
-      title: 'Now in queue',
+      title: 'Dead-letter queue',
       kind: 'w2',
       cell: ({ vhost, queue }: DeadLetters) =>
         html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a>`,
@@ -61,19 +61,19 @@ export function DeadLettersPage() {
       kind: 'n',
       cell: (
         group: DeadLetters,
-      ) => html`<span class="tools end"><button class="btn small" onClick=${() => returnOne(group, groups.again)}>Return one</button>
-        <button class="btn small" onClick=${() => returnAll(group, groups.again)}>Return all…</button>
+      ) => html`<span class="tools end"><button class="btn small" onClick=${() => returnOne(group, groups.again)}>Replay one</button>
+        <button class="btn small" onClick=${() => returnAll(group, groups.again)}>Replay all…</button>
         <button class="btn small" onClick=${() => moveMessages(group)}>Move…</button></span>`,
     },
   ];
   return html`<section data-page="dead-letters">
-    <div class="head"><div><h1>${title}</h1><p class="muted">Messages that were rejected, expired, or dropped from a full queue. Return one first, to see whether the cause is gone.</p></div>
-      <button class="btn" onClick=${groups.again}>Look again</button></div>
+    <div class="head"><div><h1>${title}</h1><p class="muted">Replay sends dead letters back to their source queue. Replay one message first to check that the problem is fixed.</p></div>
+      <button class="btn" onClick=${groups.again}>Refresh</button></div>
     ${groups.problem !== null && html`<p class="panel pad" role="alert">${groups.problem}</p>`}
     ${
       groups.rows !== null &&
       html`<div class="panel"><${Table} label="Dead letters" columns=${columns} rows=${rows} keyOf=${({ vhost, queue, from_queue: from, reason }: DeadLetters) => [vhost, queue, from, reason].join('\n')}
-      empty="There are no dead letters. Queues without a dead-letter exchange drop their rejected and expired messages." /></div>`
+      empty="There are no dead letters. A queue without a dead-letter exchange discards its rejected and expired messages." /></div>`
     }</section>`;
 }
 
@@ -81,7 +81,7 @@ function returnOne(group: DeadLetters, again: () => Promise<void>): void {
   doNow(async () => {
     const moved = await move(group, null, 1);
     await again();
-    return moved === 1 ? `One message is back in ${group.from_queue}.` : 'There are no such dead letters left.';
+    return moved === 1 ? `1 message replayed to ${group.from_queue}.` : 'No matching dead letters are left.';
   });
 }
 
@@ -89,15 +89,15 @@ function returnAll(group: DeadLetters, again: () => Promise<void>): void {
   const { from_queue: from, last, queue_messages: most } = group;
   const isFresh = Date.now() - last < 600_000;
   ask({
-    title: `Return dead letters to ${from}?`,
+    title: `Replay dead letters to ${from}?`,
     text: isFresh
-      ? `The latest one came ${ago(last)}, so the cause may still be there. Messages that fail again come back here.`
-      : 'Messages that fail again come back here.',
-    button: 'Return all',
+      ? `The latest dead letter arrived ${ago(last)}, so the problem may not be fixed yet. Messages that fail again will be dead-lettered again.`
+      : 'Messages that fail again will be dead-lettered again.',
+    button: 'Replay all',
     run: async () => {
       const moved = await move(group, null, most);
       await again();
-      return `${counted(moved, 'message')} returned to ${from}.`;
+      return `${counted(moved, 'message')} replayed to ${from}.`;
     },
   });
 }

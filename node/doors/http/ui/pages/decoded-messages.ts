@@ -26,7 +26,7 @@ export function useDecoded(path: string, messages: readonly Message[]) {
     const decode = async (bytes: Uint8Array, size = bytes.length) => {
       if (bytes[0] !== 0) return null;
       const id = schemaIdOf(bytes);
-      if (id === null) return notDecoded("it begins with a zero byte, but is too short for a schema's id");
+      if (id === null) return notDecoded('the data starts with a zero byte but is too short to contain a schema ID');
       if (!decoders.has(id)) {
         setAwaited(id);
         decoders.set(id, await fetchDecode(path, id));

@@ -111,7 +111,7 @@ function DialogBox({ dialog }: { dialog: Dialog }) {
         onInput=${(event: InputEvent) => setTyped((event.target as HTMLInputElement).value)} /></label>`
     }
     ${problem !== null && html`<p class="error" role="alert">${problem}</p>`}
-    <div class="tools">${dialog.run !== undefined && html`<button class="btn" type="button" onClick=${close}>${dialog.isDanger ? 'Keep' : 'Cancel'}</button>`}
+    <div class="tools">${dialog.run !== undefined && html`<button class="btn" type="button" onClick=${close}>Cancel</button>`}
       <button class=${`btn ${dialog.isDanger ? 'danger' : 'first'}`} disabled=${isOff}>${dialog.button}</button></div>
   </form></${Box}>`;
 }
@@ -150,7 +150,8 @@ function valuesOf(form: HTMLFormElement, fields: readonly Field[]) {
 /** Keeps a 64-bit integer as it was typed, where a number would round it. Throws in browsers without `JSON.rawJSON`. */
 function keepDigits(_name: string, value: unknown, context?: { source: string }): unknown {
   if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
-  if (context === undefined) throw new Error('this browser would round an integer: put it in quotes');
+  if (context === undefined)
+    throw new Error('this browser cannot represent a large integer exactly. Put the integer in quotes');
   return (JSON as JSON & { rawJSON(text: string): object }).rawJSON(context.source);
 }
 
@@ -161,7 +162,7 @@ export function readTable(text: string, what: string): object {
   try {
     value = JSON.parse(text, keepDigits);
   } catch (error) {
-    throw new Error(`${what} must be JSON: ${(error as Error).message}`);
+    throw new Error(`${what} must be valid JSON: ${(error as Error).message}`);
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new Error(`${what} must be a JSON object, such as {"x-max-length": 1000}`);

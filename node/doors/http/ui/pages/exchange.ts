@@ -5,7 +5,7 @@ import type { Binding, Exchange } from '../../../../http-answers/index.ts';
 import { bindingLabel, bindingRemoval, bindTo, whyNoList } from './bindings.ts';
 import { ask } from './dialogs.ts';
 import { exchangeRate } from './figures.ts';
-import { dash, rate } from './format.ts';
+import { counted, dash, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
 import { publishTo } from './publish.ts';
@@ -30,7 +30,7 @@ export function ExchangePage({ route }: { route: Route }) {
   const shown = name === 'amq.default' ? 'Default exchange' : visibleName(name);
   const title = html`<a href="#/exchanges">Exchanges</a>`;
   if (answer?.status !== 200)
-    return html`<section data-page="exchange"><div>${title}<h1>${shown}</h1></div>${answer !== null && html`<div class="panel pad">There is no such exchange.</div>`}</section>`;
+    return html`<section data-page="exchange"><div>${title}<h1>${shown}</h1></div>${answer !== null && html`<div class="panel pad">Exchange not found.</div>`}</section>`;
   const exchange = answer.body;
   const isDefault = exchange.name === '';
   const why = whyNoList(bindings);
@@ -49,18 +49,18 @@ export function ExchangePage({ route }: { route: Route }) {
         <button class="btn" onClick=${() => publishTo(vhost, exchange.name, key)}>Publish…</button>
         ${!isDefault && !name.startsWith('amq.') && html`<button class="btn danger" onClick=${() => removeExchange(path, exchange, why === null ? rows.length : null)}>Delete…</button>`}</div></div>
       <p class="muted">${describe(exchange)}</p></div>
-    ${isOfSns && html`<p class="panel pad">This exchange is a topic of SNS. Its HTTP subscriptions are <a href=${linkTo('pushes')}>pushes</a>.</p>`}
-    ${exchange.topic !== undefined && html`<p class="panel pad">This exchange leads to the partitions of <a href=${linkTo('topics', vhost, exchange.topic)}>topic ${shown}</a>, whose page has the rates and readers of all protocols.</p>`}
+    ${isOfSns && html`<p class="panel pad">This exchange is an SNS topic. Its HTTP subscriptions are listed under <a href=${linkTo('pushes')}>Pushes</a>.</p>`}
+    ${exchange.topic !== undefined && html`<p class="panel pad">This exchange routes messages to the partitions of <a href=${linkTo('topics', vhost, exchange.topic)}>topic ${shown}</a>. The topic page shows the rates and readers for all protocols.</p>`}
     ${
       routes &&
       why === null &&
-      html`<div class="panel pad stack"><h2><label for="rk">Where would this routing key go?</label></h2>
+      html`<div class="panel pad stack"><h2><label for="rk">Test a routing key</label></h2>
       <div class="tools"><input id="rk" class="mono" type="search" value=${key} spellcheck=${false} placeholder="order.1042.paid" onInput=${(event: InputEvent) => setKey((event.target as HTMLInputElement).value)} />
-        <span class="muted small">Nothing is published.</span></div>
-      <p role="status">${key === '' && exchange.type !== 'fanout' ? 'Type a routing key to see which queues get such messages.' : html`<${Destination} rows=${rows} />`}</p></div>`
+        <span class="muted small">No message is published.</span></div>
+      <p role="status">${key === '' && exchange.type !== 'fanout' ? 'Enter a routing key to see which queues would receive the message.' : html`<${Destination} rows=${rows} />`}</p></div>`
     }
     <div class="panel"><div class="head"><h2>Bindings</h2>${!isDefault && html`<button class="btn small" onClick=${() => bindTo(vhost, exchange.name, exchange.type)}>Bind…</button>`}</div>
-      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty=${why ?? (isOfSns ? 'No queue is subscribed.' : 'No bindings: messages are dropped, or returned if they are mandatory.')}
+      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty=${why ?? (isOfSns ? 'No queues are subscribed.' : 'No bindings. Messages are dropped, or returned to the publisher if they have the mandatory flag.')}
         keyOf=${({ binding }: Row) => `${binding.destination_type} ${binding.destination} ${binding.properties_key}`} rowClass=${({ isHit }: Row) => (isHit === false ? 'no' : '')} /></div></section>`;
 }
 
@@ -71,7 +71,7 @@ function describe(exchange: Exchange): string {
   const parts = [
     `Type ${type}`,
     `virtual host ${vhost}`,
-    durable ? 'durable' : 'not durable',
+    durable ? 'durable' : 'non-durable',
     internal && 'internal',
     typeof alternate === 'string' && `alternate exchange ${alternate}`,
     enters !== undefined && `${rate(enters)}/s in`,
@@ -90,14 +90,14 @@ function Destination({ rows }: { rows: readonly Row[] }) {
       .map(({ binding }) => [`${binding.destination_type} ${binding.destination}`, binding]),
   );
   if (found.size === 0)
-    return html`<b>Nowhere. </b>The broker drops the message, or returns it if the publisher set the mandatory flag. An alternate exchange would catch it.`;
-  return html`<b>To </b>${[...found.values()].map((binding, index) => html`${index > 0 && ', '}${binding.destination_type === 'exchange' && 'exchange '}${linkOf(binding)}`)}.`;
+    return html`<b>No binding matches. </b>The broker drops the message, or returns it if the publisher set the mandatory flag. To keep unroutable messages, configure an alternate exchange.`;
+  return html`<b>Routed to </b>${[...found.values()].map((binding, index) => html`${index > 0 && ', '}${binding.destination_type === 'exchange' && 'exchange '}${linkOf(binding)}`)}.`;
 }
 
 function columnsOf(routes: boolean, isDefault: boolean) {
   return [
     routes && {
-      title: 'This key',
+      title: 'Test result',
       cell: ({ isHit }: Row) =>
         isHit === null ? dash : isHit ? html`<span class="tag lead">matches</span>` : 'no match',
     },
@@ -109,7 +109,7 @@ function columnsOf(routes: boolean, isDefault: boolean) {
         (Object.keys(binding.arguments).length > 0 ? JSON.stringify(binding.arguments) : '(no key)'),
     },
     {
-      title: 'Goes to',
+      title: 'Destination',
       kind: 'name',
       cell: ({ binding }: Row) => [binding.destination_type === 'exchange' && 'exchange ', linkOf(binding)],
     },
@@ -124,17 +124,17 @@ function columnsOf(routes: boolean, isDefault: boolean) {
 
 /** `bindings` null: their number is not known. */
 function removeExchange(path: string, { name }: Exchange, bindings: number | null): void {
-  const many = bindings === null ? 'bindings are' : `${bindings} bindings are`;
+  const deleted = bindings === null ? 'bindings' : counted(bindings, 'binding');
   ask({
     title: `Delete exchange ${name}?`,
-    text: `${bindings === 0 ? 'It has no bindings.' : `Its ${bindings === 1 ? 'binding is' : many} deleted too.`} Publishing to it then fails, and closes the channel.`,
+    text: `${bindings === 0 ? 'The exchange has no bindings.' : `The exchange and its ${deleted} will be deleted.`} Publishing to a deleted exchange fails and closes the channel.`,
     name,
     button: 'Delete exchange',
     isDanger: true,
     run: async () => {
       await remove(path);
       go('#/exchanges');
-      return `Exchange ${name} is deleted.`;
+      return `Exchange ${name} deleted.`;
     },
   });
 }

@@ -24,31 +24,29 @@ const columns = (showsVhost: boolean): readonly Column<Exchange>[] => [
     title: 'Type',
     sort: 'type',
     cell: ({ type, vhost, topic }) =>
-      topic === undefined ? type : html`${type}, of a <a href=${linkTo('topics', vhost, topic)}>topic</a>`,
+      topic === undefined ? type : html`${type}, routes to a <a href=${linkTo('topics', vhost, topic)}>topic</a>`,
   },
-  { title: 'In /s', kind: 'n', cell: (exchange) => rate(exchangeRate(exchange, 'publish_in')) },
-  { title: 'Out /s', kind: 'n', cell: (exchange) => rate(exchangeRate(exchange, 'publish_out')) },
+  { title: 'In/s', kind: 'n', cell: (exchange) => rate(exchangeRate(exchange, 'publish_in')) },
+  { title: 'Out/s', kind: 'n', cell: (exchange) => rate(exchangeRate(exchange, 'publish_out')) },
   {
-    title: 'Properties',
+    title: 'Features',
     kind: 'w2 muted',
     cell: ({ durable, auto_delete: isTemporary, internal }) =>
-      [!durable && 'not durable', isTemporary && 'deleted when unused', internal && 'internal']
-        .filter(Boolean)
-        .join(', '),
+      [!durable && 'non-durable', isTemporary && 'auto-delete', internal && 'internal'].filter(Boolean).join(', '),
   },
 ];
 
 export function ExchangesPage({ route }: { route: Route }) {
   const vhosts = useVhosts();
   const vhost = route.query.get('vhost') ?? '/';
-  const button = html`<button class="btn" onClick=${() => declareExchange(vhost, vhosts)}>Declare exchange…</button>`;
-  return html`<${PagedList} route=${route} list="exchanges" title="Exchanges" filter="Part of an exchange's name" columns=${columns}
-    keyOf=${({ vhost, name }: Exchange) => `${vhost}\n${name}`} empty="There is no exchange." buttons=${button} />`;
+  const button = html`<button class="btn" onClick=${() => declareExchange(vhost, vhosts)}>Create exchange…</button>`;
+  return html`<${PagedList} route=${route} list="exchanges" title="Exchanges" filter="Filter by exchange name" columns=${columns}
+    keyOf=${({ vhost, name }: Exchange) => `${vhost}\n${name}`} empty="No exchanges." buttons=${button} />`;
 }
 
 function declareExchange(vhost: string, vhosts: readonly string[]): void {
   ask({
-    title: 'Declare an exchange',
+    title: 'Create exchange',
     fields: [
       vhostField(vhost, vhosts),
       { name: 'name', label: 'Name' },
@@ -67,11 +65,11 @@ function declareExchange(vhost: string, vhosts: readonly string[]): void {
         help: 'JSON, such as {"alternate-exchange": "unrouted"}',
       },
     ],
-    button: 'Declare exchange',
+    button: 'Create exchange',
     run: async ({ vhost: of = '/', name = '', type, arguments: table = '' }) => {
       await put(apiPath('exchanges', of, name), { type, durable: true, arguments: readTable(table, 'Arguments') });
       go(linkTo('exchanges', of, name));
-      return `Exchange ${name} is declared.`;
+      return `Exchange ${name} created.`;
     },
   });
 }

@@ -17,7 +17,7 @@ const component = 'federation-upstream';
 
 const linkColumns = (showsVhost: boolean): readonly Column<FederationLink>[] => [
   {
-    title: 'To',
+    title: 'Destination',
     kind: 'name',
     sort: 'name',
     cell: ({ vhost, type, queue, exchange: name = queue! }) =>
@@ -39,7 +39,7 @@ const linkColumns = (showsVhost: boolean): readonly Column<FederationLink>[] => 
 ];
 
 const warning =
-  "Its links end. An exchange's link that is not connected now leaves a queue at the other broker, which goes on filling.";
+  'All links to this upstream will be closed. If an exchange link is currently disconnected, its queue remains on the upstream broker and keeps growing.';
 const upstreamColumns: readonly Column<Parameter>[] = [
   { title: 'Upstream', kind: 'name', cell: ({ vhost, name }) => html`${visibleName(name)}<small>${vhost}</small>` },
   {
@@ -62,31 +62,31 @@ export function FederationPage({ route }: { route: Route }) {
   const vhosts = useVhosts();
   const chosen = route.query.getAll('vhost').slice(0, 1);
   const upstreams = useLive<Parameter[]>(hasTag('policymaker') ? apiPath('parameters', component, ...chosen) : null);
-  return html`<${PagedList} route=${route} list="federation-links" title="Federation" filter="Part of a name" columns=${linkColumns} keyOf=${keyOf}
+  return html`<${PagedList} route=${route} list="federation-links" title="Federation" filter="Filter by name" columns=${linkColumns} keyOf=${keyOf}
     buttons=${button('Add upstream…', () => add(chosen[0] ?? '/', vhosts))}
-    empty="No links. A queue or exchange gets the messages of another broker if its policy names an upstream with federation-upstream.">
+    empty="No federation links. To receive messages from another broker, add an upstream and set federation-upstream in the policy of a queue or exchange.">
     ${upstreams?.status === 200 && html`<div class="panel"><h2>Upstreams</h2><${Table} label="Upstreams" columns=${upstreamColumns} rows=${upstreams.body} keyOf=${keyOf} empty="No upstreams." /></div>`}<//>`;
 }
 
 function add(chosen: string, vhosts: readonly string[]): void {
   ask({
     title: 'Add upstream',
-    text: 'Its links act with your permissions. An upstream of the same name is replaced.',
+    text: 'Links to this upstream run with your permissions. An existing upstream with the same name will be replaced.',
     fields: [
       vhostField(chosen, vhosts),
       { name: 'name', label: 'Name' },
       { name: 'uri', label: 'URI', help: 'amqp://USER:PASSWORD@HOST/VHOST, or amqp:///VHOST for this cluster' },
       {
         name: 'more',
-        label: 'Further fields',
+        label: 'Additional fields',
         optional: true,
         help: 'JSON, such as {"queue": "old-orders", "prefetch-count": 100}',
       },
     ],
     button: 'Add upstream',
     run: async ({ vhost = chosen, name = '', uri, more = '' }) => {
-      await define(component, vhost, name, { uri, ...readTable(more, 'Further fields') });
-      return `Upstream ${name} is added.`;
+      await define(component, vhost, name, { uri, ...readTable(more, 'Additional fields') });
+      return `Upstream ${name} added.`;
     },
   });
 }

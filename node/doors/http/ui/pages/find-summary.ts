@@ -8,10 +8,10 @@ const number = (value: number): string => value.toLocaleString('en-US');
 
 /** Never says that there is no match, unless the search has reached its end. */
 export function summaryOf({ cursor, searched, total, not_searched: left }: Progress, matches: number): string {
-  const found = `${matches === 0 ? 'No' : number(matches)} ${matches > 1 ? 'matches' : 'match'}`;
+  const found = `${matches === 0 ? 'No' : number(matches)} ${matches === 1 ? 'match' : 'matches'}`;
   const all = `${number(total)} ${total === 1 ? 'message' : 'messages'}`;
   const omitted = [
-    left.leased > 0 && `${number(left.leased)} with consumers`,
+    left.leased > 0 && `${number(left.leased)} unacked`,
     left.delayed > 0 && `${number(left.delayed)} delayed`,
     left.unreadable > 0 && `${number(left.unreadable)} unreadable`,
   ].filter(Boolean);

@@ -33,10 +33,10 @@ interface Search {
 /** A search pauses at this many further matches. */
 const matchesAtOnce = 50;
 const fields = [
-  ['text', 'Text in the body'],
+  ['text', 'Body contains'],
   ['key', 'Key'],
-  ['header', 'Header: name=value'],
-  ['since', 'Since: time, or 2h'],
+  ['header', 'Header (name=value)'],
+  ['since', 'Since (time, or 2h)'],
   ['until', 'Until'],
 ] as const;
 
@@ -93,9 +93,9 @@ function Finder({ vhost, name, kind }: Props) {
   const { matches = [], progress = null, isRunning = false, problem = null } = search ?? {};
   const hasIds = matches[0]?.id !== undefined;
   const choice = {
-    title: 'Replay',
+    title: 'Select',
     cell: ({ id = '' }: FoundMessage) =>
-      html`<input type="checkbox" aria-label=${`Choose message ${id}`} checked=${chosen.includes(id)} onChange=${() => toggle(id)} />`,
+      html`<input type="checkbox" aria-label=${`Select message ${id}`} checked=${chosen.includes(id)} onChange=${() => toggle(id)} />`,
   };
   return html`<div class="panel"><h2>Find a message</h2>
     <div class="pad stack"><form class="tools" role="search" aria-label="Find a message" onSubmit=${begin}>
@@ -104,11 +104,11 @@ function Finder({ vhost, name, kind }: Props) {
     ${problem !== null && html`<p class="error" role="alert">${problem}</p>`}
     ${
       search !== null &&
-      html`<div class="tools">${isRunning && html`<progress aria-label="Searched" max=${progress?.total || 1} value=${progress?.searched ?? 0} />`}
+      html`<div class="tools">${isRunning && html`<progress aria-label="Search progress" max=${progress?.total || 1} value=${progress?.searched ?? 0} />`}
         <span role="status">${progress !== null && summaryOf(progress, matches.length + search.replayed)}</span>
         ${isRunning && html`<button class="btn small" onClick=${() => stop()}>Stop</button>`}
         ${!isRunning && progress?.cursor && html`<button class="btn small" onClick=${() => run(search.query, progress.cursor!)}>Continue</button>`}
-        ${hasIds && html`<button class="btn small" disabled=${chosen.length === 0} onClick=${() => replay(path, chosen, replayed)}>Replay ${counted(chosen.length, 'message')}…</button>`}</div>`
+        ${hasIds && html`<button class="btn small" disabled=${chosen.length === 0} onClick=${() => replay(path, chosen, replayed)}>Replay ${chosen.length === 0 ? 'selected' : counted(chosen.length, 'message')}…</button>`}</div>`
     }</div>
     <${Messages} path=${path} label="Matches" messages=${matches} leading=${hasIds ? [choice, timeColumn] : recordColumns} /></div>`;
 }
@@ -127,15 +127,17 @@ const recordColumns = [
 function replay(path: string, ids: readonly string[], replayed: (ids: readonly string[]) => void): void {
   ask({
     title: `Replay ${counted(ids.length, 'message')}?`,
-    text: 'Dead letters go back to the queues that they died in. All other messages stay.',
-    fields: [{ name: 'to', label: 'To another queue', optional: true }],
+    text: 'The selected dead letters are sent back to their source queues, unless you enter another queue below. Other messages remain in this queue.',
+    fields: [{ name: 'to', label: 'Destination queue', optional: true }],
     button: 'Replay messages',
     run: async ({ to }) => {
       const { moved, not_moved: left } = await post(`${path}/replay`, { ids, to: to || null });
       replayed(moved);
       const done = `${counted(moved.length, 'message')} replayed.`;
       if (left.length === 0) return done;
-      throw new Error(`${done} ${count(left.length)} not moved, the first because ${left[0].reason}.`);
+      throw new Error(
+        `${done} ${counted(left.length, 'message')} could not be replayed. First error: ${left[0].reason}.`,
+      );
     },
   });
 }

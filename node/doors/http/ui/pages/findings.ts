@@ -18,7 +18,7 @@ function linkOf({ kind: rule, object }: Finding): readonly [title: string, link:
   if (rule === 'topics-not-listed') return ['Open topics', linkTo('topics')];
   if (rule === 'losses-not-listed') return ['Open queues', linkTo('queues')];
   if (rule === 'delayed-messages-dropped') return ['Open exchanges', linkTo('exchanges')];
-  if (rule.startsWith('federation-')) return ['Show federation', linkTo('federation')];
+  if (rule.startsWith('federation-')) return ['Open federation', linkTo('federation')];
   if (kind === 'transaction') return ['Show transactions', linkTo('transactions')];
   if (kind === 'push') return ['Open push', linkTo('pushes', vhost, name)];
   if (kind === 'shovel') return ['Open shovel', linkTo('shovels', vhost, name)];
@@ -46,7 +46,7 @@ export function Findings({ findings, calm }: { findings: readonly Finding[]; cal
     const [title, link] = linkOf(finding);
     return html`<li key=${`${kind} ${object.vhost} ${object.name} ${object.node}`} class=${isBad ? 'bad' : 'warn'}><span class="sev" aria-hidden="true"></span>
       <div><b><span class="sr">${isBad ? 'Critical: ' : 'Warning: '}</span>${text}</b>
-        <p class="muted">${sentence(cause)} ${sentence(hint)} <span title=${new Date(since).toLocaleString('en-GB')}>Since ${duration((Date.now() - since) / 1000)}.</span></p></div>
+        <p class="muted">${sentence(cause)} ${sentence(hint)} <span title=${new Date(since).toLocaleString('en-GB')}>Started ${duration((Date.now() - since) / 1000)} ago.</span></p></div>
       <a class="btn" href=${link}>${title}</a></li>`;
   })}<li class="calm">${calm}</li></ul>`;
 }

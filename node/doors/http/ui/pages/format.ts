@@ -53,11 +53,17 @@ export function short(value: number): string {
   return `${Number(value.toFixed(2))}`;
 }
 
-/** `3 consumers`, `1 consumer`, `no consumer`. */
+/** `3 consumers`, `1 consumer`, `0 consumers`. */
 export function counted(value: number, noun: string): string {
-  if (value === 0) return `no ${noun}`;
   return value === 1 ? `1 ${noun}` : `${count(value)} ${noun}s`;
 }
+
+/** `n1`, `n1 and n2`, `n1, n2, and n3`. */
+const listed = (names: readonly string[]): string => new Intl.ListFormat('en').format(names);
+
+/** `n2 is unreachable`, `n2 and n3 are unreachable`. */
+export const unreachable = (nodes: readonly string[]): string =>
+  `${listed(nodes)} ${nodes.length === 1 ? 'is' : 'are'} unreachable`;
 
 /** Writes the local time of day. `at`: milliseconds since 1970. */
 export const timeOfDay = (at: number): string => new Date(at).toLocaleTimeString('en-GB');

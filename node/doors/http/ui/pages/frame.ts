@@ -127,8 +127,8 @@ export function Frame({ session }: { session: Session }) {
       <li id="more"><button type="button" aria-expanded=${isOpen} onClick=${() => setOpen(!isOpen)}>More</button></li>
     </ul></nav>
     <div class="foot"><span>${session.user} on ${session.node}, <button class="link" onClick=${() => signOut()}>sign out</button></span><div>
-      <button class="btn small live" aria-pressed=${isPaused} title="Pause or resume (p)" onClick=${toggle}>${stateName(state.kind)}</button>
-      <button class="btn small" title="Dark or light (t)" onClick=${changeTheme}>Theme</button>
+      <button class="btn small live" aria-pressed=${isPaused} title="Pause or resume live updates (p)" onClick=${toggle}>${stateName(state.kind)}</button>
+      <button class="btn small" title="Switch between dark and light theme (t)" onClick=${changeTheme}>Theme</button>
       <button class="btn small" id="help" aria-label="Keyboard shortcuts" title="Keyboard shortcuts (?)" onClick=${showKeys}>?</button>
     </div></div>
   </header>
@@ -140,7 +140,7 @@ const isCurrent = (page: string, current: Route): boolean =>
   page === placeOf(current) || (page === 'admin' && adminPages.includes(current.page));
 
 const stateName = (kind: string): string =>
-  ({ connecting: 'Connecting', live: 'Live', polling: 'Every 5 s', paused: 'Paused', broken: 'Not live' })[kind] ??
+  ({ connecting: 'Connecting', live: 'Live', polling: 'Every 5 s', paused: 'Paused', broken: 'Disconnected' })[kind] ??
   kind;
 
 /** Moves the focus to the content. A plain link to #main would change the address, which names the page. */
@@ -156,7 +156,7 @@ const Sign = () =>
 function Loading() {
   const { kind } = useStore(liveState);
   if (!useStore(isLoading) || kind === 'broken') return null;
-  return html`<p class="loading muted">${kind === 'paused' ? 'Live figures are paused. Resume them to load this page.' : 'Loading…'}</p>`;
+  return html`<p class="loading muted">${kind === 'paused' ? 'Live updates are paused. Resume them to load this page.' : 'Loading…'}</p>`;
 }
 
 /** Says how old the figures are when the node does not answer. */
@@ -172,23 +172,23 @@ function Banner({ node }: { node: string | null }) {
   }, [isBroken]);
   if (!isBroken) return null;
   const wait = Math.max(0, Math.ceil((state.retryAt - now) / 1000));
-  return html`<div class="banner" role="status"><b>Not live since ${timeOfDay(state.since)}.</b> ${node} does not answer. The figures shown are from that time.
-    ${wait > 0 ? ` Trying again in ${wait} s` : ' Trying again'}: <button class="link" onClick=${retryNow}>now</button>
-    ${others.length > 0 && html`, or open ${others.map(({ name, address }, index) => html`${index > 0 && ' or '}<a href=${`${address}${location.hash}`}>${name}</a>`)}`}.</div>`;
+  return html`<div class="banner" role="status"><b>Disconnected since ${timeOfDay(state.since)}.</b> Node ${node} is not responding, so the data on this page may be out of date.
+    ${wait > 0 ? ` Retrying in ${wait} s` : ' Retrying'}. <button class="link" onClick=${retryNow}>Retry now</button>
+    ${others.length > 0 && html`, or switch to ${others.map(({ name, address }, index) => html`${index > 0 && ' or '}<a href=${`${address}${location.hash}`}>${name}</a>`)}`}.</div>`;
 }
 
 function Keys({ close }: { close: () => void }) {
   const isOn = useStore(hasKeys);
   const keys = [
     ['/', 'filter the list'],
-    ['↑ ↓', 'next row, previous row'],
-    ['Enter', 'open the row'],
-    ['p', 'pause or resume live figures'],
-    ['t', 'switch between dark and light'],
+    ['↑ ↓', 'go to the previous or next row'],
+    ['Enter', 'open the selected row'],
+    ['p', 'pause or resume live updates'],
+    ['t', 'switch between dark and light theme'],
     ['?', 'show these shortcuts'],
-    ['Esc', 'close a dialog, leave a field'],
+    ['Esc', 'close a dialog or leave a field'],
   ];
-  return html`<${Box} title="Keyboard" close=${close}><form method="dialog"><h1>Keyboard</h1>
+  return html`<${Box} title="Keyboard shortcuts" close=${close}><form method="dialog"><h1>Keyboard shortcuts</h1>
     <dl class="kv">${keys.map(([key, does]) => html`<dt><kbd>${key}</kbd></dt><dd>${does}</dd>`)}</dl>
     <label class="tools"><input type="checkbox" checked=${isOn} onChange=${() => setKeys(!isOn)} /> Use single-key shortcuts</label>
     <div class="tools"><button class="btn first">Close</button></div></form></${Box}>`;

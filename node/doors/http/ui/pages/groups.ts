@@ -29,7 +29,7 @@ const columns = (showsVhost: boolean): readonly Column<ListedGroup>[] => [
   },
   { title: 'State', kind: 'w2', cell: ({ state }) => state ?? dash },
   { title: 'Members', kind: 'n', sort: 'members', cell: ({ members }) => count(members ?? undefined) },
-  { title: 'Behind', kind: 'n', sort: 'lag', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
+  { title: 'Lag', kind: 'n', sort: 'lag', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
   {
     title: 'Topics',
     kind: 'name w2',
@@ -38,9 +38,9 @@ const columns = (showsVhost: boolean): readonly Column<ListedGroup>[] => [
 ];
 
 export function GroupsPage({ route }: { route: Route }) {
-  return html`<${PagedList} route=${route} list="consumer-groups" title="Consumer groups" filter="Part of a group's name" columns=${columns}
+  return html`<${PagedList} route=${route} list="consumer-groups" title="Consumer groups" filter="Filter by group name" columns=${columns}
     keyOf=${({ vhost, protocol, name }: ListedGroup) => `${vhost}\n${protocol}\n${name}`}
-    empty="There is no consumer group. The first commit of a Kafka consumer makes one." />`;
+    empty="No consumer groups. A group is created when a Kafka consumer first commits an offset." />`;
 }
 
 const partitionColumns = (vhost: string): readonly Column<GroupPartition>[] => [
@@ -52,8 +52,8 @@ const partitionColumns = (vhost: string): readonly Column<GroupPartition>[] => [
     cell: ({ topic, partition, offset }) =>
       html`<a href=${linkToRecord(vhost, topic, partition, offset)} title="Show the record that the group reads next">${offset === null ? 'none' : count(offset)}</a>`,
   },
-  { title: 'End', kind: 'n w2', cell: ({ end }) => count(end ?? undefined) },
-  { title: 'Behind', kind: 'n', cell: ({ lag }) => count(lag ?? undefined) },
+  { title: 'End offset', kind: 'n w2', cell: ({ end }) => count(end ?? undefined) },
+  { title: 'Lag', kind: 'n', cell: ({ lag }) => count(lag ?? undefined) },
   { title: 'Member', kind: 'w3', cell: ({ member }) => member ?? dash },
 ];
 
@@ -77,22 +77,22 @@ export function GroupPage({ route: { names } }: { route: Route }) {
   const isBusy = members.length > 0;
   return html`<section data-page="group">
     <div>${back}<div class="head"><h1>${visibleName(name)}</h1><div class="tools">
-      <button class="btn" onClick=${() => moveOffsets(path, answer.body)}>Move offsets…</button></div></div>
+      <button class="btn" onClick=${() => moveOffsets(path, answer.body)}>Reset offsets…</button></div></div>
       <p class="muted">${state}, ${isBusy ? counted(members.length, 'member') : 'no members'}, ${progressOf(answer.body)}</p></div>
     <div class="panel"><h2>Partitions</h2><${Table} label="Partitions" columns=${partitionColumns(vhost)} rows=${partitions}
-      keyOf=${({ topic, partition }: GroupPartition) => `${topic} ${partition}`} empty="No offsets are stored yet." /></div>
+      keyOf=${({ topic, partition }: GroupPartition) => `${topic} ${partition}`} empty="No committed offsets yet." /></div>
     <div class="panel"><h2>Members</h2><${Table} label="Members" columns=${memberColumns} rows=${members} keyOf=${({ id }: GroupMember) => id}
-      empty="No members. The group continues at its offsets when a consumer joins." /></div>
-    <div class="panel pad stack"><b>Cannot be undone</b><div class="tools"><button class="btn danger" onClick=${() => deleteGroup(path, name)}>Delete group ${visibleName(name)}…</button></div></div></section>`;
+      empty="No members. When a consumer joins, the group resumes from its committed offsets." /></div>
+    <div class="panel pad stack"><b>Danger zone</b><div class="tools"><button class="btn danger" onClick=${() => deleteGroup(path, name)}>Delete group ${visibleName(name)}…</button></div></div></section>`;
 }
 
 function progressOf({ lag, lag_max: most, partitions }: Group): string {
   const lacking = partitions.filter(({ offset }) => offset === null).length;
   if (most > lag)
-    return `up to ${counted(most, 'record')} behind: it has committed no offset in ${counted(lacking, 'partition')}`;
+    return `up to ${counted(most, 'record')} behind: no committed offset in ${counted(lacking, 'partition')}`;
   if (lag > 0) return `${counted(lag, 'record')} behind`;
-  if (partitions.length === 0) return 'no offsets';
-  return partitions.some(({ end }) => end === null) ? 'lag unknown: a partition does not answer' : 'up to date';
+  if (partitions.length === 0) return 'no committed offsets';
+  return partitions.some(({ end }) => end === null) ? 'lag unknown: a partition is unavailable' : 'up to date';
 }
 
 const allTopics = 'all topics';
@@ -100,21 +100,21 @@ const allTopics = 'all topics';
 function moveOffsets(path: string, { name, partitions }: Group): void {
   const topics = [...new Set(partitions.map(({ topic }) => topic))];
   ask({
-    title: `Move offsets of ${visibleName(name)}`,
-    text: 'The group reads on from there. Its consumers must be stopped.',
+    title: `Reset offsets of group ${visibleName(name)}`,
+    text: 'Stop all consumers in the group first. The group will resume reading from the new offsets.',
     fields: [
       {
         name: 'to',
-        label: 'Continue at',
+        label: 'Reset to',
         value: 'earliest',
         help: 'earliest, latest, an offset, a time such as 2030-01-31T12:00Z, or an age such as 2h',
       },
       { name: 'topic', label: 'Topic', type: 'choice', choices: [allTopics, ...topics], value: allTopics },
     ],
-    button: 'Move offsets',
+    button: 'Reset offsets',
     run: async ({ to = '', topic }) => {
       await post(`${path}/offsets`, { to: to.trim(), ...(topic === allTopics ? {} : { topic }) });
-      return `Group ${name} continues at ${to}.`;
+      return `Offsets of group ${name} reset to ${to}.`;
     },
   });
 }
@@ -122,14 +122,14 @@ function moveOffsets(path: string, { name, partitions }: Group): void {
 function deleteGroup(path: string, name: string): void {
   ask({
     title: `Delete group ${visibleName(name)}?`,
-    text: 'The group forgets how far it has read. Its consumers must be stopped.',
+    text: 'Stop all consumers in the group first. The committed offsets of the group will be deleted.',
     name,
     button: 'Delete group',
     isDanger: true,
     run: async () => {
       await remove(path);
       go(linkTo('groups'));
-      return `Group ${name} is deleted.`;
+      return `Group ${name} deleted.`;
     },
   });
 }

@@ -30,16 +30,16 @@ export function Login({ session }: { session: Session }) {
   const where =
     session.node === null
       ? 'This node is starting.'
-      : `You are on ${session.node}, which is ${session.ready ? 'ready' : 'not ready'}.`;
+      : `You are connected to node ${session.node}, which is ${session.ready ? 'ready' : 'not ready'}.`;
   return html`<main id="main" class="login">
     <div><h1>Sign in to ${session.cluster === null ? 'Warren' : `cluster ${session.cluster}`}</h1><p class="muted">${where}</p>
       ${!session.ready && session.reasons.map((reason) => html`<p class="small">${reason}</p>`)}</div>
-    ${session.provider && html`<a class="btn first" href=${`ui/provider?page=${encodeURIComponent(location.href)}`}>Sign in at your provider</a>`}
+    ${session.provider && html`<a class="btn first" href=${`ui/provider?page=${encodeURIComponent(location.href)}`}>Sign in with your identity provider</a>`}
     ${
       session.passwords &&
       html`<form class="panel pad" onSubmit=${submit}>
       ${problem !== null && html`<p class="small error" role="alert">${problem}</p>`}
-      <label>Name <input name="user" autocomplete="username" autofocus required spellcheck=${false} autocapitalize="none" /></label>
+      <label>Username <input name="user" autocomplete="username" autofocus required spellcheck=${false} autocapitalize="none" /></label>
       <label>Password <input name="password" type="password" autocomplete="current-password" required /></label>
       <button class="btn first" disabled=${isBusy || !session.ready}>Sign in</button>
     </form>`
@@ -49,5 +49,5 @@ export function Login({ session }: { session: Session }) {
 /** Returns the message for a refused login. The node does not say whether the name or the password is wrong. */
 const refused = (user: string): string =>
   user === 'guest'
-    ? 'The name or the password is wrong, or you are on another machine: guest may sign in only from the one that the node runs on.'
-    : 'The name or the password is wrong.';
+    ? 'Incorrect username or password, or you are connecting remotely. The user guest can sign in only from the machine that runs this node.'
+    : 'Incorrect username or password.';

@@ -29,7 +29,7 @@ function App() {
     return () => clearInterval(timer);
   }, [current === null]);
   if (current === null || (current.user === null && wasSignedIn))
-    return html`<main id="main"><p role="status" class="muted">${isLost ? 'The node does not answer. Trying again…' : 'Loading…'}</p></main>`;
+    return html`<main id="main"><p role="status" class="muted">${isLost ? 'The node is not responding. Retrying…' : 'Loading…'}</p></main>`;
   if (current.user === null) return html`<${Login} session=${current} />`;
   return html`<${Frame} session=${current} /><${Dialogs} />`;
 }

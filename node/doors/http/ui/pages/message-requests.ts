@@ -30,6 +30,9 @@ export async function getPayload(message: Message): Promise<Uint8Array> {
     bytes.length === message.payload_bytes &&
     JSON.stringify(again?.properties) === JSON.stringify(message.properties) &&
     shown.every((byte, at) => byte === bytes[at]);
-  if (!isSame) throw new Error('The message has moved or left since it was shown. Look for it again.');
+  if (!isSame)
+    throw new Error(
+      'Cannot download the message: its position has changed or it was removed. Refresh the list and try again.',
+    );
   return bytes;
 }

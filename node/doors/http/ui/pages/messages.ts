@@ -78,7 +78,7 @@ export function Messages({ path, messages, label = 'Messages', leading }: Props)
   const places = [
     { title: 'Offset', kind: 'n', cell: (row: Message) => count(row.offset) },
     {
-      title: 'Stored',
+      title: 'Stored at',
       kind: 'w2',
       cell: ({ time = 0 }: Message) => localTime(time),
     },
@@ -96,7 +96,7 @@ export function Messages({ path, messages, label = 'Messages', leading }: Props)
     { title: 'Exchange', kind: 'w2', cell: (row: Message) => row.exchange || '(default)' },
     { title: 'Size', kind: 'n w2', cell: (row: Message) => byteSize(row.payload_bytes) },
     {
-      title: 'Content',
+      title: 'Payload',
       kind: 'preview mono w2',
       cell: (row: Message) =>
         previewOf(partsOf(row).value, 200) ??
@@ -108,7 +108,7 @@ export function Messages({ path, messages, label = 'Messages', leading }: Props)
       (candidate) =>
         html`<button aria-pressed=${candidate === mode} disabled=${!canBe(candidate)} onClick=${() => setChosen(candidate)}>${candidate}</button>`,
     )}</div>
-      <span class="muted small">${byteSize(message.payload_bytes)}${shownBytes < message.payload_bytes && `, the first ${byteSize(shownBytes)} shown`}</span>
+      <span class="muted small">${byteSize(message.payload_bytes)}${shownBytes < message.payload_bytes && `, showing the first ${byteSize(shownBytes)}`}</span>
       ${awaited !== null && html`<span class="muted small">Fetching schema ${awaited}…</span>`}
       <span class="tools"><button class="btn small" onClick=${() => navigator.clipboard?.writeText(contentOf(message, mode, parts))}>Copy</button>
         <button class="btn small" onClick=${() => download(message)}>Download</button></span></div>

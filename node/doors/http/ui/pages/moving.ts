@@ -31,11 +31,11 @@ export async function move({ vhost, queue, ...chosen }: Selection, to: string | 
 
 export function moveMessages(selection: Selection): void {
   ask({
-    title: `Move messages of ${selection.queue}`,
-    text: 'The oldest messages move first. A message leaves this queue only once the other one has it, so none is lost.',
+    title: `Move messages from ${selection.queue}`,
+    text: 'The oldest messages are moved first. Each message is removed from this queue only after the destination queue has stored it, so no messages are lost.',
     fields: [
-      { name: 'to', label: 'To queue' },
-      { name: 'count', label: 'Number of messages at most', type: 'number', value: '1' },
+      { name: 'to', label: 'Destination queue' },
+      { name: 'count', label: 'Maximum number of messages', type: 'number', value: '1' },
     ],
     button: 'Move messages',
     run: async ({ to = '', count }) =>

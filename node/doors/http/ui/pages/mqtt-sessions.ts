@@ -17,24 +17,24 @@ const list = 'mqtt-sessions';
 function stateOf({ connected, connection }: MqttSession): string {
   if (connection !== undefined) return `Connected to ${connection.node}`;
   if (connected === null) return 'Unknown';
-  return connected ? 'Connected' : 'Away';
+  return connected ? 'Connected' : 'Offline';
 }
 
 const expiryOf = ({ expiry_seconds: seconds }: MqttSession): string =>
-  seconds === null ? 'never' : `after ${duration(seconds)} away`;
+  seconds === null ? 'never' : `after ${duration(seconds)} offline`;
 
 const columns = (showsVhost: boolean): readonly Column<MqttSession>[] => [
   {
-    title: 'Client id',
+    title: 'Client ID',
     kind: 'name',
     sort: 'name',
     cell: ({ vhost, name }) =>
       html`<a href=${linkTo(list, vhost, name)}>${visibleName(name)}</a>${showsVhost && html`<small>${vhost}</small>`}`,
   },
   { title: 'State', sort: 'connected', cell: stateOf },
-  { title: 'From', kind: 'w3', cell: ({ connection }) => connection?.peer_host ?? dash },
+  { title: 'Address', kind: 'w3', cell: ({ connection }) => connection?.peer_host ?? dash },
   { title: 'Subscriptions', kind: 'n w2', sort: 'subscription_count', cell: (row) => count(row.subscription_count) },
-  { title: 'Waiting', kind: 'n', sort: 'messages', cell: ({ messages }) => count(messages) },
+  { title: 'Messages', kind: 'n', sort: 'messages', cell: ({ messages }) => count(messages) },
   { title: 'Size', kind: 'n w3', sort: 'message_bytes', cell: (row) => byteSize(row.message_bytes) },
   { title: 'Expires', kind: 'w2', cell: expiryOf },
 ];
@@ -42,10 +42,11 @@ const columns = (showsVhost: boolean): readonly Column<MqttSession>[] => [
 export function MqttSessionsPage({ route }: { route: Route }) {
   const name = route.query.get('name') ?? '';
   const address = linkTo(list, route.query.get('vhost') ?? '/', name);
-  const lookUp = name !== '' && html`<a class="btn" href=${address}>Look up this id, also if its session is clean</a>`;
-  return html`<${PagedList} route=${route} list=${list} title="MQTT sessions" filter="Part of a client id" columns=${columns}
+  const lookUp =
+    name !== '' && html`<a class="btn" href=${address}>Look up this client ID, including clean sessions</a>`;
+  return html`<${PagedList} route=${route} list=${list} title="MQTT sessions" filter="Filter by client ID" columns=${columns}
     keyOf=${({ vhost, name }: MqttSession) => `${vhost}\n${name}`} buttons=${lookUp}
-    empty="There is no lasting session. To find a client with a clean session, type its whole id." />`;
+    empty="No persistent sessions. To find a client with a clean session, enter its full client ID." />`;
 }
 
 const optionsOf = (row: MqttSubscription): string =>
@@ -59,7 +60,7 @@ const optionsOf = (row: MqttSubscription): string =>
 
 const subscriptionColumns = (vhost: string): readonly Column<MqttSubscription>[] => [
   {
-    title: 'Filter',
+    title: 'Topic filter',
     kind: 'name',
     cell: ({ filter, shared_queue: queue }) =>
       queue === null ? visibleName(filter) : html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(filter)}</a>`,
@@ -83,8 +84,8 @@ export function MqttSessionPage({ route: { names } }: { route: Route }) {
     ${
       session.subscriptions !== undefined &&
       html`<div class="panel"><h2>Subscriptions</h2><${Table} label="Subscriptions" columns=${subscriptionColumns(vhost)} rows=${session.subscriptions}
-        keyOf=${JSON.stringify} empty="The client has subscribed to nothing." /></div>
-      <div class="panel pad stack"><b>Cannot be undone</b><div class="tools"><button class="btn danger" onClick=${() => endSession(path, name)}>End session…</button></div></div>`
+        keyOf=${JSON.stringify} empty="No subscriptions." /></div>
+      <div class="panel pad stack"><b>Danger zone</b><div class="tools"><button class="btn danger" onClick=${() => endSession(path, name)}>Delete session…</button></div></div>`
     }</section>`;
 }
 
@@ -93,13 +94,13 @@ function Facts({ session }: { session: MqttSession }) {
   return html`<div class="panel"><h2>Session</h2><dl class="kv"><dt>State</dt><dd>${stateOf(session)}</dd>
     ${
       link !== undefined &&
-      html`<dt>Connection</dt><dd>${link.protocol} from ${link.peer_host}:${link.peer_port} as ${link.user}, for ${duration((Date.now() - link.connected_at) / 1000)}</dd>`
+      html`<dt>Connection</dt><dd>${link.protocol} from ${link.peer_host}:${link.peer_port} as ${link.user}, connected for ${duration((Date.now() - link.connected_at) / 1000)}</dd>`
     }
     <dt>Virtual host</dt><dd>${vhost}</dd>
     ${
       queue === null
-        ? html`<dt>Expires</dt><dd>with its connection: the session is clean</dd>`
-        : html`<dt>Waiting</dt><dd>${count(session.messages_ready)} ready, ${count(session.messages_unacknowledged)} unacknowledged, ${byteSize(session.message_bytes)}</dd>
+        ? html`<dt>Expires</dt><dd>on disconnect (clean session)</dd>`
+        : html`<dt>Messages</dt><dd>${count(session.messages_ready)} ready, ${count(session.messages_unacknowledged)} unacked, ${byteSize(session.message_bytes)}</dd>
           <dt>Expires</dt><dd>${expiryOf(session)}</dd>
           <dt>Queue</dt><dd><a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a></dd>`
     }</dl></div>`;
@@ -107,15 +108,15 @@ function Facts({ session }: { session: MqttSession }) {
 
 function endSession(path: string, name: string): void {
   ask({
-    title: `End the session of ${visibleName(name)}?`,
-    text: 'Its subscriptions and waiting messages are deleted, and its connection ends. A client that reconnects begins a new session.',
+    title: `Delete the session of client ${visibleName(name)}?`,
+    text: 'The subscriptions and queued messages of this session will be deleted, and the client will be disconnected. If the client reconnects, it starts a new session.',
     name,
-    button: 'End session',
+    button: 'Delete session',
     isDanger: true,
     run: async () => {
       await remove(path);
       go(linkTo(list));
-      return `The session of ${name} has ended.`;
+      return `Session ${name} deleted.`;
     },
   });
 }

@@ -2,7 +2,7 @@
 
 import type { ClusterNode, ClusterView } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
-import { byteSize, count, counted, dash, duration } from './format.ts';
+import { byteSize, count, counted, dash, duration, unreachable } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
 import { hasTag, post } from './requests.ts';
@@ -17,7 +17,7 @@ export function NodesPage() {
   if (!cluster) return html`<section data-page="nodes"><h1>Nodes</h1></section>`;
   const details = new Map((nodes?.status === 200 ? nodes.body : []).map((node) => [node.name, node]));
   return html`<section data-page="nodes">
-    <div class="head"><div><h1>${headlineOf(cluster)}</h1><p class="muted">${adviceOf(cluster)}</p></div><button class="btn" onClick=${addNode}>Add a node…</button></div>
+    <div class="head"><div><h1>${headlineOf(cluster)}</h1><p class="muted">${adviceOf(cluster)}</p></div><button class="btn" onClick=${addNode}>Add node…</button></div>
     <div class="panel"><h2>Nodes</h2><${Table} label="Nodes" columns=${nodeColumns(details, cluster)} rows=${cluster.nodes} keyOf=${({ name }: Member) => name} /></div>
     <div class="panel"><h2>Shards</h2><${Table} label="Shards" columns=${shardColumns(cluster)} rows=${cluster.placements} keyOf=${({ group }: Placement) => `${group}`} /></div></section>`;
 }
@@ -32,33 +32,34 @@ function headlineOf(cluster: ClusterView): string {
   const { placements, nodes } = cluster;
   const lost = placements.filter((placement) => spareOf(cluster, placement) < 0).length;
   const gone = nodes.filter(({ up }) => !up).map(({ name }) => name);
-  if (lost === 0) return `All ${placements.length} shards have a majority`;
+  if (lost === 0)
+    return placements.length === 1 ? 'The shard has a quorum' : `All ${placements.length} shards have a quorum`;
   const what =
-    lost === placements.length ? 'No shard has a majority' : `${lost} of ${placements.length} shards have no majority`;
-  return `${what}: ${gone.join(' and ')} ${gone.length === 1 ? 'does' : 'do'} not answer`;
+    lost === placements.length ? 'No shard has a quorum' : `No quorum in ${lost} of ${placements.length} shards`;
+  return `${what}: ${unreachable(gone)}`;
 }
 
 function adviceOf(cluster: ClusterView): string {
   const spare = Math.min(...cluster.placements.map((placement) => spareOf(cluster, placement)));
   if (spare < 0)
-    return 'Publishers to queues in these shards wait. They resume by themselves once enough nodes are up again.';
+    return 'Publishing to queues in these shards is blocked. It resumes automatically when enough nodes are back up.';
   if (spare === 0)
     return cluster.nodes.length === 1
-      ? 'The cluster has one node. If it fails, all queues stop.'
-      : 'If another node fails, some queues stop until it is back.';
-  return `${counted(spare, 'node')} may fail, and all queues keep working.`;
+      ? 'The cluster has one node. If this node fails, all queues become unavailable.'
+      : 'If one more node fails, some queues will be unavailable until that node is back.';
+  return `All queues remain available if ${spare === 1 ? '1 node fails' : `up to ${spare} nodes fail`}.`;
 }
 
 function nodeColumns(details: ReadonlyMap<string, ClusterNode>, cluster: ClusterView) {
   const of = ({ name }: Member): ClusterNode | undefined => details.get(name);
   const stateOf = (member: Member) => {
-    if (!member.up) return html`<span class="tag bad">No answer</span>`;
+    if (!member.up) return html`<span class="tag bad">Unreachable</span>`;
     if (member.state === 'leaving') return html`<span class="tag warn">Leaving</span>`;
     const { processes = [] } = member;
     const running = processes.filter(({ up }) => up).length;
     if (running < processes.length)
       return html`<span class="tag warn">${running} of ${processes.length} processes</span>`;
-    return of(member)?.disk_free_alarm === true && html`<span class="tag warn">Disk low</span>`;
+    return of(member)?.disk_free_alarm === true && html`<span class="tag warn">Low disk space</span>`;
   };
   const leads = ({ node }: Member) => cluster.placements.filter(({ leader }) => leader === node).length;
   const uptime = (member: Member) => {
@@ -75,12 +76,12 @@ function nodeColumns(details: ReadonlyMap<string, ClusterNode>, cluster: Cluster
         member.node === cluster.node && html`<small>this node</small>`,
       ],
     },
-    { title: 'Leads', kind: 'n', cell: (member: Member) => (member.up ? counted(leads(member), 'shard') : dash) },
+    { title: 'Leader of', kind: 'n', cell: (member: Member) => (member.up ? counted(leads(member), 'shard') : dash) },
     { title: 'Disk free', kind: 'n', cell: (member: Member) => byteSize(of(member)?.disk_free) },
     { title: 'Memory', kind: 'n w2', cell: (member: Member) => byteSize(of(member)?.mem_used) },
     { title: 'Sockets', kind: 'n w2', cell: (member: Member) => count(of(member)?.sockets_used) },
-    { title: 'Up for', kind: 'n w2', cell: uptime },
-    { title: 'Clients connect to', kind: 'w3 mono small', cell: (member: Member) => addressesOf(member, of(member)) },
+    { title: 'Uptime', kind: 'n w2', cell: uptime },
+    { title: 'Listeners', kind: 'w3 mono small', cell: (member: Member) => addressesOf(member, of(member)) },
     { title: '', kind: 'n w2', cell: (member: Member) => html`<${NodeButton} member=${member} cluster=${cluster} />` },
   ];
 }
@@ -100,19 +101,23 @@ function NodeButton({ member, cluster }: { member: Member; cluster: ClusterView 
   if (!member.up) return html`<button class="btn small" onClick=${() => replaceNode(member.name)}>Replace…</button>`;
   if (member.state === 'leaving') return null;
   const isLast = cluster.nodes.filter(({ up }) => up).length === 1;
-  const reason = isLast ? 'It is the last node' : hasTag('administrator') ? undefined : 'Needs the tag administrator';
+  const reason = isLast
+    ? 'The last running node cannot be removed'
+    : hasTag('administrator')
+      ? undefined
+      : 'Requires the administrator tag';
   return html`<button class="btn small" disabled=${reason !== undefined} title=${reason} onClick=${() => removeNode(member)}>Remove…</button>`;
 }
 
 function shardColumns(cluster: ClusterView) {
   const cell = ({ voters, target, leader }: Placement, { node, up }: Member) => {
     const isNew = target?.includes(node) === true && !voters.includes(node);
-    if (isNew) return html`<span class="tag">moves here</span>`;
+    if (isNew) return html`<span class="tag">moving here</span>`;
     if (!voters.includes(node)) return '';
-    if (!up) return html`<span class="tag bad lone">no answer</span>`;
+    if (!up) return html`<span class="tag bad lone">unreachable</span>`;
     return leader === node
-      ? html`<span class="tag lead">leads</span>`
-      : html`<span class="ok">${leader === 0 ? 'no leader' : 'follows'}</span>`;
+      ? html`<span class="tag lead">leader</span>`
+      : html`<span class="ok">${leader === 0 ? 'no leader' : 'follower'}</span>`;
   };
   return [
     { title: 'Shard', cell: ({ group }: Placement) => (group === 0 ? 'metadata' : `${group}`) },
@@ -124,29 +129,30 @@ const command = (text: string) => html`<pre class="box">${text}</pre>`;
 const nothing = async () => null;
 
 function addNode(): void {
-  const text = html`<p>Run this on a machine with Warren installed. It prints the command that starts the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
-  ask({ title: 'Add a node', text, button: 'Close', run: nothing });
+  const text = html`<p>Run this command on a machine where Warren is installed. It prints the command that starts the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
+  ask({ title: 'Add node', text, button: 'Close', run: nothing });
 }
 
 function replaceNode(name: string): void {
-  const text = html`<p>If only its process ended, start ${name} again: it catches up by itself. If its disk is lost, run this. It prints the command that starts a new node in its place:</p>
+  const text = html`<p>If the data of ${name} is intact, restart the node. It will catch up automatically. If its disk is lost, run the following command, which prints the command that starts a replacement node:</p>
     ${command(`npx warren cluster replace ${name} --http HOST:PORT`)}`;
   ask({ title: `Replace ${name}`, text, button: 'Close', run: nothing });
 }
 
-const singleCopies = 'Also if every message then has a single copy: the loss of one disk would lose messages';
+const singleCopies =
+  'Remove the node even if only one copy of each message remains. A single disk failure would then lose messages.';
 
 function removeNode({ node, name }: Member): void {
   ask({
     title: `Remove ${name} from the cluster?`,
-    text: `Its queues move to the other nodes first. Then its process ends, and the node cannot come back. To restart a node, stop and start it instead.`,
+    text: 'The queues on this node are first moved to the other nodes. The node then shuts down and cannot rejoin the cluster. If you only want to restart the node, stop and start it instead.',
     fields: [{ name: 'force', type: 'check', label: singleCopies }],
     name,
     button: `Remove ${name}`,
     isDanger: true,
     run: async ({ force }) => {
       await post(`cluster/nodes/${node}/leave${force === 'true' ? '?force=true' : ''}`);
-      return `${name} is leaving the cluster. Its queues move to other nodes first.`;
+      return `${name} is leaving the cluster. Its queues are being moved to other nodes.`;
     },
   });
 }

@@ -25,7 +25,7 @@ export function OverviewPage({ route }: { route: Route }) {
   const isEmpty = queues?.status === 200 && queues.body.total_count === 0 && !hasStreams;
   return html`<section data-page="overview">
     <h1>${verdictOf(findings?.length, isEmpty)}</h1>
-    ${findings !== null && html`<${Findings} findings=${findings} calm=${calmOf(cluster, findings.length)} />`}
+    ${findings !== null && html`<${Findings} findings=${findings} calm=${calmOf(cluster)} />`}
     ${isEmpty && html`<${FirstSteps} cluster=${cluster} />`}
     ${
       overview?.status === 200 &&
@@ -48,18 +48,18 @@ export function OverviewPage({ route }: { route: Route }) {
 
 function verdictOf(findings: number | undefined, isEmpty: boolean): string {
   if (findings === undefined) return 'Overview';
-  if (findings > 0) return findings === 1 ? 'One thing needs attention' : `${findings} things need attention`;
-  return isEmpty ? 'Ready for the first message' : 'Nothing needs attention';
+  if (findings > 0) return findings === 1 ? '1 problem needs attention' : `${findings} problems need attention`;
+  return isEmpty ? 'Ready for the first message' : 'No problems detected';
 }
 
-function calmOf(cluster: ClusterView | undefined | null, findings: number): string {
+function calmOf(cluster: ClusterView | undefined | null): string {
   if (!cluster) return '';
   const up = cluster.nodes.filter((node) => node.up).length;
   const led = cluster.placements.filter(({ leader }) => leader !== 0).length;
   const all = cluster.placements.length;
-  const shards = led === all ? `all ${all} shards have a leader` : `${led} of ${all} shards have a leader`;
-  const publishers = cluster.alarm === null ? ', no publisher waits' : '';
-  return `${findings > 0 ? 'Beyond that: ' : ''}${up} of ${cluster.nodes.length} nodes answer, ${shards}${publishers}.`;
+  const shards = `Shards with a leader: ${led} of ${all}.`;
+  const publishers = cluster.alarm === null ? ' No disk alarm.' : '';
+  return `Reachable nodes: ${up} of ${cluster.nodes.length}. ${shards}${publishers}`;
 }
 
 function NodesInShort({ cluster }: { cluster: ClusterView | undefined | null }) {
@@ -75,11 +75,11 @@ function NodesInShort({ cluster }: { cluster: ClusterView | undefined | null }) 
       title: 'Node',
       cell: ({ name, running, disk_free_alarm: isLow }: ClusterNode) => [
         html`<a href=${linkTo('nodes')}>${name}</a>`,
-        !running && html`<span class="tag bad">No answer</span>`,
-        isLow === true && html`<span class="tag warn">Disk low</span>`,
+        !running && html`<span class="tag bad">Unreachable</span>`,
+        isLow === true && html`<span class="tag warn">Low disk space</span>`,
       ],
     },
-    { title: 'Leads', kind: 'n', cell: ({ name }: ClusterNode) => leads(name) },
+    { title: 'Leader of', kind: 'n', cell: ({ name }: ClusterNode) => leads(name) },
     { title: 'Disk free', kind: 'n', cell: (node: ClusterNode) => byteSize(node.disk_free) },
   ];
   return html`<div class="panel"><h2>Nodes</h2><${Table} label="Nodes" columns=${columns} rows=${nodes.body} keyOf=${({ name }: ClusterNode) => name} /></div>`;
@@ -98,13 +98,13 @@ function FirstSteps({ cluster }: { cluster: ClusterView | undefined | null }) {
 export function importDefinitions(): void {
   ask({
     title: 'Import definitions',
-    text: 'Existing queues, exchanges and bindings stay as they are. Users and policies of the same name are replaced.',
-    fields: [{ name: 'file', label: 'File with definitions, as RabbitMQ exports them', type: 'file' }],
+    text: 'Existing queues, exchanges and bindings are not changed. Existing users and policies with the same name are replaced.',
+    fields: [{ name: 'file', label: 'Definitions file (RabbitMQ export format)', type: 'file' }],
     button: 'Import definitions',
     run: async (_, { file }) => {
       const { skipped, warnings = [] } = await post('api/definitions', file);
       const lines: string[] = [...skipped.map((line: string) => `Skipped: ${line}`), ...warnings];
-      if (lines.length === 0) return 'The definitions are imported.';
+      if (lines.length === 0) return 'Definitions imported.';
       ask({
         title: 'Imported with warnings',
         text: html`<ul>${lines.map((line) => html`<li>${line}</li>`)}</ul>`,

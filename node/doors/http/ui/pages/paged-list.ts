@@ -74,7 +74,7 @@ export function useSteadyRows<Row>(path: string, latest: readonly Row[] | null, 
     kept.current = { path: '', rows: [] };
     draw((times) => times + 1);
   };
-  const button = html`<button class="btn small" onClick=${order}>Order has changed: sort again</button>`;
+  const button = html`<button class="btn small" onClick=${order}>Refresh sort order</button>`;
   return { rows, sortAgain: isOutOfOrder ? button : null };
 }
 
@@ -84,9 +84,10 @@ export function Pager({ list }: { list: Page<unknown> }) {
   const turn = (next: number) => setQuery({ page: next === 1 ? null : `${next}` });
   const first = (page - 1) * size + 1;
   const last = first + items.length - 1;
-  const range = items.length === 0 ? 'none' : `${first.toLocaleString('en')} to ${last.toLocaleString('en')}`;
-  const all = fitting === total ? '' : `, ${total.toLocaleString('en')} in all`;
-  return html`<div class="pager"><span>${range} of ${fitting.toLocaleString('en')}${all}</span>
+  const range = items.length === 0 ? '0' : `${first.toLocaleString('en')} to ${last.toLocaleString('en')}`;
+  const shown = fitting === 0 ? 'No results' : `${range} of ${fitting.toLocaleString('en')}`;
+  const all = fitting === total ? '' : ` (filtered from ${total.toLocaleString('en')})`;
+  return html`<div class="pager"><span>${shown}${all}</span>
     ${
       pages > 1 &&
       html`<span class="tools">

@@ -24,7 +24,7 @@ function PolicyTable({ kind, level }: { kind: Kind; level: number }) {
   const policies = useLookup<Policy>(`api/${list}`);
   const vhosts = useVhosts();
   const mayChange = hasTag(tag);
-  const why = mayChange ? undefined : `Needs the tag ${tag}`;
+  const why = mayChange ? undefined : `Requires the ${tag} tag`;
   const columns = [
     {
       title: 'Policy',
@@ -47,27 +47,27 @@ function PolicyTable({ kind, level }: { kind: Kind; level: number }) {
       kind: 'n',
       cell: (
         policy: Policy,
-      ) => html`<span class="tools end"><button class="btn small" disabled=${!mayChange} title=${why} onClick=${() => edit(kind, policy, policies, vhosts)}>Change…</button>
+      ) => html`<span class="tools end"><button class="btn small" disabled=${!mayChange} title=${why} onClick=${() => edit(kind, policy, policies, vhosts)}>Edit…</button>
         <button class="btn small" disabled=${!mayChange} title=${why} onClick=${() => removePolicy(kind, policy, policies)}>Delete…</button></span>`,
     },
   ];
   const heading = level === 1 ? html`<h1>${title}</h1>` : html`<h2>${title}</h2>`;
   return html`<div class="head">${heading}<button class="btn" disabled=${!mayChange} title=${why} onClick=${() => edit(kind, null, policies, vhosts)}>Add ${noun}…</button></div>
     <div class="panel"><${Table} label=${title} columns=${columns} rows=${policies.rows ?? []} keyOf=${({ vhost, name }: Policy) => `${vhost}\n${name}`}
-      empty=${policies.problem ?? (level === 1 ? 'No policies: queues have only the settings that clients declare.' : 'No operator policies. They set limits that clients and other policies cannot exceed.')} /></div>`;
+      empty=${policies.problem ?? (level === 1 ? 'No policies. Queues use only the arguments that clients declare.' : 'No operator policies. An operator policy sets limits that clients and other policies cannot exceed.')} /></div>`;
 }
 
 function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Policy>, vhosts: readonly string[]): void {
   ask({
-    title: known === null ? `Add ${noun}` : `Change ${noun} ${known.name}`,
-    text: 'If several match a name, only the one with the highest priority applies. A change applies to existing queues at once.',
+    title: known === null ? `Add ${noun}` : `Edit ${noun} ${known.name}`,
+    text: 'If several policies match a name, only the policy with the highest priority applies. Changes apply to existing queues immediately.',
     fields: [
       ...(known === null ? ([vhostField('/', vhosts), { name: 'name', label: 'Name' }] as const) : []),
       {
         name: 'pattern',
-        label: 'Pattern for names',
+        label: 'Name pattern',
         value: known?.pattern ?? '',
-        help: 'A regular expression: ^orders\\. matches all names that begin with "orders."',
+        help: 'A regular expression. For example, ^orders\\. matches all names that begin with "orders."',
       },
       { name: 'target', label: 'Applies to', type: 'choice', choices: targets, value: known?.['apply-to'] ?? 'queues' },
       {
@@ -79,7 +79,7 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
       },
       { name: 'priority', label: 'Priority', type: 'number', value: `${known?.priority ?? 0}` },
     ],
-    button: known === null ? `Add ${noun}` : `Change ${noun}`,
+    button: known === null ? `Add ${noun}` : 'Save changes',
     run: async ({
       vhost = known?.vhost ?? '',
       name = known?.name ?? '',
@@ -97,7 +97,7 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
       if (known === null) await checkAbsent(apiPath(list, vhost, name), `The ${noun} ${name}`);
       await put(apiPath(list, vhost, name), body);
       await policies.again();
-      return `The ${noun} ${name} is saved.`;
+      return `Saved ${noun} ${name}.`;
     },
   });
 }
@@ -105,13 +105,13 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
 function removePolicy({ list, noun }: Kind, { vhost, name }: Policy, policies: Looked<Policy>): void {
   ask({
     title: `Delete ${noun} ${name}?`,
-    text: 'Its queues and exchanges get the next policy that matches, or only the settings that clients declared.',
+    text: 'The affected queues and exchanges will use the next matching policy. If no other policy matches, they will use only the arguments that clients declared.',
     button: `Delete ${noun}`,
     isDanger: true,
     run: async () => {
       await remove(apiPath(list, vhost, name));
       await policies.again();
-      return `The ${noun} ${name} is deleted.`;
+      return `Deleted ${noun} ${name}.`;
     },
   });
 }

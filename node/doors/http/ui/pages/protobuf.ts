@@ -82,7 +82,7 @@ function readIndexes(reader: RecordReader, file: ProtoType): ProtoType {
   let type = file;
   // No index means the first message.
   for (let left = Math.max(1, count); left > 0; left--)
-    type = type.messages[count === 0 ? 0 : Number(reader.zigzag())] ?? fail('the schema has no such message');
+    type = type.messages[count === 0 ? 0 : Number(reader.zigzag())] ?? fail('the message index is not in the schema');
   return type;
 }
 
@@ -116,7 +116,8 @@ function readMessage(reading: Reading, type: ProtoType, fields: Fields, depth: n
       const merged: Fields = before instanceof Map ? before : new Map();
       const read = (end: number | null) =>
         readMessage(reading, inner, inner.kind === 'entry' ? new Map() : merged, depth + 1, end);
-      if (wireType !== wire.len && wireType !== wire.startGroup) fail(`the field '${name}' has another type`);
+      if (wireType !== wire.len && wireType !== wire.startGroup)
+        fail(`the field '${name}' has a different type than in the schema`);
       const message = wireType === wire.len ? readDelimited(reader, () => read(null)) : read(number);
       list.push(inner.kind === 'entry' ? addEntry(reading, inner, message, merged) : message);
     } else if (scalar[0] === wireType) list.push(scalar[1](reader));
@@ -124,7 +125,7 @@ function readMessage(reading: Reading, type: ProtoType, fields: Fields, depth: n
       readDelimited(reader, () => {
         for (; reader.at < reader.end; reader.count(depth)) list.push(scalar[1](reader));
       });
-    else fail(`the field '${name}' has another type`);
+    else fail(`the field '${name}' has a different type than in the schema`);
     fields.set(name, field.isRepeated && inner.kind !== 'entry' ? list : list.at(-1)!);
   }
   return fields;
@@ -157,7 +158,7 @@ function addEntry({ reader, typeOf }: Reading, type: ProtoType, entry: Fields, m
     return inner.kind === 'enum' ? enumText(reader, inner, 0) : '{}';
   };
   const [key, value] = [1, 2]
-    .map((number) => type.fields.get(number) ?? fail('a map lacks its key or value'))
+    .map((number) => type.fields.get(number) ?? fail('a map entry has no key or no value'))
     .map((field) => entry.get(field.name) ?? defaultOf(field));
   return map.set(`${key}`.startsWith('"') ? JSON.parse(`${key}`) : `${key}`, value!);
 }

@@ -17,7 +17,7 @@ export function publishRecord(
   partition: number,
   stream: string,
 ): void {
-  const help = `The key chooses the partition, as in Kafka. A record without a key goes to partition ${partition}.`;
+  const help = `The key determines the partition, as in Kafka. A record without a key is written to partition ${partition}.`;
   const field = { name: 'key', label: 'Key', optional: true, help };
   askMessage(vhost, `Publish to topic ${topic.name}`, field, (key, properties) => {
     if (key === '') return ['', stream, properties];
@@ -44,7 +44,7 @@ function askMessage(
         type: 'area',
         optional: true,
         value: '{"delivery_mode": 2}',
-        help: 'JSON. With a header: {"delivery_mode": 2, "headers": {"retry": 1}}',
+        help: 'JSON. Example with a header: {"delivery_mode": 2, "headers": {"retry": 1}}',
       },
     ],
     button: 'Publish message',
@@ -52,8 +52,8 @@ function askMessage(
       const [exchange, key, properties] = address(values.key ?? '', readTable(values.properties ?? '', 'Properties'));
       const body = { routing_key: key, properties, payload: values.payload, payload_encoding: 'string' };
       const { routed } = await post(apiPath('exchanges', vhost, exchange || 'amq.default', 'publish'), body);
-      if (!routed) throw new Error('No queue took the message: no binding matches this routing key.');
-      return 'The message is published, and stored on a majority of nodes.';
+      if (!routed) throw new Error('The message was not routed to any queue: no binding matches this routing key.');
+      return 'Message published and confirmed.';
     },
   });
 }

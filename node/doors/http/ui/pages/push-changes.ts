@@ -16,12 +16,16 @@ export function AddPush({ vhost, queue }: { vhost: string; queue?: string }) {
 
 export const pushButtons = (push: Push) => [
   pauseButton('push', push),
-  button('Change…', () => edit(push, [])),
-  deleteButton('push', push, `Its definition and its secrets are deleted. The messages stay in ${push.queue}.`),
+  button('Edit…', () => edit(push, [])),
+  deleteButton(
+    'push',
+    push,
+    `The definition and secrets of this push will be deleted. The messages remain in ${push.queue}.`,
+  ),
 ];
 
 const moreHelp =
-  'JSON, such as {"timeout": 60, "rate": 5, "headers": {"authorization": "Bearer …"}}. Also keys, batch, retry-min, retry-max and user; for a stream offset, tries and dead-letter-queue.';
+  'JSON, such as {"timeout": 60, "rate": 5, "headers": {"authorization": "Bearer …"}}. Other fields: keys, batch, retry-min, retry-max and user. For streams only: offset, tries and dead-letter-queue.';
 
 function fieldsOf({
   queue = '',
@@ -37,17 +41,17 @@ function fieldsOf({
   const rest = Object.keys(more).length === 0 ? '' : JSON.stringify(more, null, 2);
   const fields: Field[] = [
     { name: 'queue', label: 'Queue or stream', value: `${queue}` },
-    { name: 'url', label: 'Address', value: `${url}` },
+    { name: 'url', label: 'URL', value: `${url}` },
     { name: 'format', label: 'Format', type: 'choice', choices: ['plain', 'lambda'], value: `${format}` },
     {
       name: 'concurrency',
-      label: 'Requests at a time',
+      label: 'Concurrent requests',
       type: 'number',
       value: `${concurrency}`,
       optional: true,
-      help: 'By default 10; a stream has one.',
+      help: 'The default is 10. A push from a stream sends one request at a time.',
     },
-    { name: 'more', label: 'Further fields', type: 'area', value: rest, optional: true, help: moreHelp },
+    { name: 'more', label: 'Additional fields', type: 'area', value: rest, optional: true, help: moreHelp },
   ];
   return fields.filter(({ name }) => topic === undefined || (name !== 'queue' && name !== 'format'));
 }
@@ -55,15 +59,15 @@ function fieldsOf({
 function edit(draft: Draft, vhosts: readonly string[]): void {
   const isNew = draft.name === undefined;
   ask({
-    title: isNew ? 'Add push' : `Change push ${draft.name}`,
+    title: isNew ? 'Add push' : `Edit push ${draft.name}`,
     text: isNew
-      ? 'Messages go to the address by POST, with your permissions.'
-      : 'A secret that is (hidden) stays as it is. A new address needs all secrets again.',
+      ? 'The push sends messages to the URL in HTTP POST requests. It reads the messages with your permissions.'
+      : 'Secrets shown as (hidden) keep their current values. If you change the URL, you must enter all secrets again.',
     fields: [
       ...(isNew ? [vhostField(draft.vhost, vhosts), { name: 'name', label: 'Name' }] : []),
       ...fieldsOf(draft.definition),
     ],
-    button: isNew ? 'Add push' : 'Change push',
+    button: isNew ? 'Add push' : 'Save changes',
     run: async ({ vhost = draft.vhost, name = draft.name ?? '', queue, url = '', format, concurrency, more = '' }) => {
       // The push may have been paused, or its subscription confirmed or changed, since the dialog was opened.
       const latest = isNew ? draft : ((await read(apiPath('pushes', vhost, name))) as Push);
@@ -72,11 +76,11 @@ function edit(draft: Draft, vhosts: readonly string[]): void {
         ...{ paused, topic, attributes, pending },
         ...{ queue, url: url.trim(), format },
         ...(concurrency !== '' && { concurrency: Number(concurrency) }),
-        ...readTable(more, 'Further fields'),
+        ...readTable(more, 'Additional fields'),
       };
       if (isNew) await checkAbsent(apiPath('parameters', 'push', vhost, name), `Push ${name}`);
       await define('push', vhost, name, value);
-      return `Push ${name} is ${isNew ? 'added' : 'changed'}.`;
+      return `Push ${name} ${isNew ? 'added' : 'updated'}.`;
     },
   });
 }

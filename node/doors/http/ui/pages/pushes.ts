@@ -25,7 +25,7 @@ const isFailing = ({ state, failed_in_row: failures = 0, waiting }: Push): boole
   state === 'running' && failures > 1 && waiting !== 0;
 function stateOf(push: Push) {
   if (push.state === 'running' && push.definition.pending) return ['Unconfirmed', 'warn'];
-  return isFailing(push) ? ['Messages fail', 'warn'] : states[push.state];
+  return isFailing(push) ? ['Failing', 'warn'] : states[push.state];
 }
 const queueOf = ({ vhost, queue }: Push) => html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a>`;
 const topicOf = ({ vhost, definition: { topic } }: Push) =>
@@ -35,9 +35,11 @@ const lastAnswerOf = ({ last_answer: last }: Push): string =>
 
 const adviceOf = (push: Push): string | null =>
   isFailing(push)
-    ? `The last ${count(push.failed_in_row)} tries have failed: ${push.last_answer?.text}. See the log of the handler.`
+    ? `The last ${count(push.failed_in_row)} delivery attempts failed: ${push.last_answer?.text}. Check the log of the HTTP endpoint.`
     : (obstacleOf(push) ??
-      (push.definition.pending ? 'It gets no messages until the address confirms by its SubscribeURL.' : null));
+      (push.definition.pending
+        ? 'No messages are sent until the endpoint confirms the subscription by visiting the SubscribeURL.'
+        : null));
 
 const columns = (showsVhost: boolean): readonly Column<Push>[] => [
   {
@@ -47,23 +49,23 @@ const columns = (showsVhost: boolean): readonly Column<Push>[] => [
     cell: ({ vhost, name, url }) =>
       html`<a href=${linkTo('pushes', vhost, name)}>${visibleName(name)}</a>${showsVhost && html`<small>${vhost}</small>`}<small>${url}</small>`,
   },
-  { title: 'From', kind: 'name w2', sort: 'queue', cell: (push) => topicOf(push) || queueOf(push) },
+  { title: 'Source', kind: 'name w2', sort: 'queue', cell: (push) => topicOf(push) || queueOf(push) },
   {
     title: 'State',
     kind: 'name',
     sort: 'state',
     cell: (push) => stateCell(stateOf(push), adviceOf(push)),
   },
-  { title: 'Last answer', kind: 'name w2', cell: lastAnswerOf },
+  { title: 'Last response', kind: 'name w2', cell: lastAnswerOf },
   { title: 'Waiting', kind: 'n', sort: 'waiting', cell: ({ waiting }) => count(waiting) },
   { title: 'Delivered', kind: 'n w3', sort: 'delivered', cell: ({ delivered }) => count(delivered) },
   { title: '', kind: 'n w2', cell: (push) => pauseButton('push', push, 'small') },
 ];
 
 export const PushesPage = ({ route }: { route: Route }) =>
-  html`<${PagedList} route=${route} list="pushes" title="Pushes" filter="Part of a name" columns=${columns} keyOf=${keyOf}
+  html`<${PagedList} route=${route} list="pushes" title="Pushes" filter="Filter by name" columns=${columns} keyOf=${keyOf}
     buttons=${html`<${AddPush} vhost=${route.query.get('vhost') ?? '/'} />`}
-    empty="No pushes. A push sends the messages of a queue or stream to an HTTP address, so that a worker is just a web handler." />`;
+    empty="No pushes. A push sends the messages of a queue or stream to an HTTP endpoint, so a web service can process them without a client library." />`;
 
 export function PushesOfQueue({ queue: { vhost, name, pushes } }: { queue: Queue }) {
   const path = `${apiPath('pushes', vhost)}?queue=${encodeURIComponent(name)}&sort=name&page=1`;
@@ -76,12 +78,12 @@ export const PushPage = ({ route }: { route: Route }) =>
     buttons: pushButtons(push),
     headline: `${stateOf(push)[0]}${push.since === undefined || stateOf(push) !== states[push.state] ? '' : ` for ${ageOf(push.since)}`}`,
     figures: [
-      [push.stream ? 'Records behind' : 'Messages waiting', push.waiting],
+      [push.stream ? 'Lag (records)' : 'Messages waiting', push.waiting],
       ['Requests in flight', push.in_flight],
       ['Delivered', push.delivered],
-      ['Failed tries', push.failed],
+      ['Failed attempts', push.failed],
     ],
     advice: adviceOf(push),
-    activity: html`<dt>Last answer</dt><dd>${lastAnswerOf(push)}</dd>
-      <dt>From</dt><dd>${topicOf(push) && [topicOf(push), ' through ']}${queueOf(push)} in virtual host ${push.vhost}</dd>${runnerFacts(push)}`,
+    activity: html`<dt>Last response</dt><dd>${lastAnswerOf(push)}</dd>
+      <dt>Source</dt><dd>${topicOf(push) && [topicOf(push), ' through ']}${queueOf(push)} in virtual host ${push.vhost}</dd>${runnerFacts(push)}`,
   }));

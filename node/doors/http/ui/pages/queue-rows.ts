@@ -53,7 +53,7 @@ export const rowKey = ({ queue }: QueueRow): string => queueKey(queue);
 function Flag({ row: { queue, growth } }: { row: QueueRow }) {
   if (isDown(queue)) return html`<span class="tag bad">Unavailable</span>`;
   if (queue.consumers === 0 && queue.pushes === undefined && (queue.messages_ready ?? 0) > 0)
-    return html`<span class="tag warn">No consumer</span>`;
+    return html`<span class="tag warn">No consumers</span>`;
   if (isGrowing(growth)) return html`<span class="tag warn">Growing</span>`;
   return null;
 }
@@ -89,8 +89,8 @@ export function queueColumns(showsVhost: boolean): readonly Column<QueueRow>[] {
       cell: ({ queue }) => count(queue.messages_unacknowledged),
     },
     { title: 'Delayed', kind: 'n w3', sort: 'messages_delayed', cell: ({ queue }) => count(queue.messages_delayed) },
-    { title: 'In /s', kind: 'n w2', sort: 'message_stats.publish_details.rate', cell: inRate },
-    { title: 'Out /s', kind: 'n w2', sort: 'message_stats.ack_details.rate', cell: outRate },
+    { title: 'In/s', kind: 'n w2', sort: 'message_stats.publish_details.rate', cell: inRate },
+    { title: 'Out/s', kind: 'n w2', sort: 'message_stats.ack_details.rate', cell: outRate },
     { title: 'Consumers', kind: 'n w2', sort: 'consumers', cell: ({ queue }) => count(queue.consumers) },
     {
       title: 'Oldest',

@@ -37,7 +37,7 @@ export function QueuePage({ route }: { route: Route }) {
     return html`<section data-page="queue"><div>${title}<h1>${visibleName(name)}</h1></div></section>`;
   if (answer.status !== 200)
     return html`<section data-page="queue"><div>${title}<h1>${visibleName(name)}</h1></div>
-      <div class="panel pad">${answer.status === 404 ? 'There is no such queue. It was deleted, or never declared in this virtual host.' : (answer.body as unknown as { reason?: string }).reason}</div></section>`;
+      <div class="panel pad">${answer.status === 404 ? 'Queue not found. It was deleted or has never been declared in this virtual host.' : (answer.body as unknown as { reason?: string }).reason}</div></section>`;
   const queue = answer.body;
   if (queue.type === 'stream')
     return html`<${StreamPage} route=${route} path=${path} stream=${queue} at=${answer.at} bindings=${bindings} />`;
@@ -63,7 +63,7 @@ export function QueuePage({ route }: { route: Route }) {
         <${Settings} queue=${queue} />
         <${Balance} queue=${queue} />
         <${Replicas} queue=${queue} />
-        <div class="panel pad stack"><b>Cannot be undone</b><${Dangers} path=${path} queue=${queue} /></div>
+        <div class="panel pad stack"><b>Danger zone</b><${Dangers} path=${path} queue=${queue} /></div>
       </div></div></section>`;
 }
 
@@ -86,7 +86,7 @@ function readyMore({
   message_bytes: bytes,
 }: Queue): string {
   const age = typeof oldest === 'number' ? `oldest ${duration(oldest)}` : byteSize(bytes);
-  return typeof delayed === 'number' && delayed > 0 ? `${age}, ${count(delayed)} more are delayed` : age;
+  return typeof delayed === 'number' && delayed > 0 ? `${age}, plus ${count(delayed)} delayed` : age;
 }
 
 function Cause({ queue, growth }: { queue: Queue; growth: number | undefined }) {
@@ -102,9 +102,9 @@ function Cause({ queue, growth }: { queue: Queue; growth: number | undefined }) 
     ['ready', 'Ready', count(queue.messages_ready), readyMore(queue)],
     [
       'held',
-      isOnlyPushed(queue) ? 'In flight or retried' : 'With consumers',
+      isOnlyPushed(queue) ? 'In flight or retrying' : 'Unacked',
       typeof prefetch === 'number' ? `${count(held)} of ${count(prefetch)}` : count(held),
-      isFull ? 'prefetch is full' : 'not acknowledged yet',
+      isFull ? 'prefetch limit reached' : 'awaiting acknowledgement',
     ],
     [
       'acknowledged',
@@ -135,7 +135,7 @@ function Consumers({ queue }: { queue: Queue }) {
     const connection = channel?.connection_name ?? '';
     return html`<a href=${`${linkTo('connections')}?name=${encodeURIComponent(connection)}`}>${visibleName(channel?.user_provided_name ?? tag)}</a>
       ${isFull(consumer) && !!ready && html`<span class="tag warn">Prefetch full</span>`}<small>${channel?.user_provided_name === undefined ? connection : tag}</small>
-      ${consumer.selector !== undefined && html`<small>selects ${visibleName(consumer.selector)}</small>`}`;
+      ${consumer.selector !== undefined && html`<small>selector: ${visibleName(consumer.selector)}</small>`}`;
   };
   const columns = [
     { title: 'Consumer', kind: 'name', cell: clientOf },
@@ -169,22 +169,22 @@ function Look({ path, queue: { messages_ready: ready } }: { path: string; queue:
   useEffect(() => void look(), []);
   const isEmpty = messages === null || messages.length === 0;
   return html`<div class="panel"><div class="head"><h2>Messages</h2><div class="tools">
-      <span class="muted small">The oldest ${looked}. They stay in the queue</span>
-      <button class="btn small" onClick=${look}>Look again</button></div></div>
+      <span class="muted small">Shows the ${looked} oldest messages without removing them</span>
+      <button class="btn small" onClick=${look}>Refresh</button></div></div>
     ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
-    ${isEmpty ? html`<p class="pad muted">${ready ? 'New messages have arrived: look again.' : 'No message is ready.'}</p>` : html`<${Messages} path=${path} messages=${messages} />`}</div>`;
+    ${isEmpty ? html`<p class="pad muted">${ready ? 'New messages have arrived. Click Refresh to see them.' : 'No ready messages.'}</p>` : html`<${Messages} path=${path} messages=${messages} />`}</div>`;
 }
 
 function deletionText({ messages, messages_dlx: leaving = 0, consumers }: Queue): string {
   const lost = typeof messages === 'number' ? messages - leaving : null;
-  const lostText = lost === null ? 'All its messages' : counted(lost, 'message');
-  const consumersText = typeof consumers === 'number' ? counted(consumers, 'consumer') : 'Its consumers';
+  const lostText = lost === null ? 'All messages in the queue' : counted(lost, 'message');
+  const consumersText = typeof consumers === 'number' ? counted(consumers, 'consumer') : 'All consumers';
   return [
-    lost !== 0 && `${lostText} ${lost === 1 ? 'is' : 'are'} lost for good.`,
+    lost !== 0 && `${lostText} will be permanently deleted.`,
     leaving > 0 &&
-      `${counted(leaving, 'message')} on the way to another queue will be lost only if that queue is missing.`,
+      `${counted(leaving, 'message')} in transit to another queue will be lost only if that queue does not exist.`,
     consumers !== 0 && `${consumersText} will be cancelled.`,
-    'Its bindings are deleted too.',
+    "The queue's bindings will also be deleted.",
   ]
     .filter(Boolean)
     .join(' ');
@@ -193,28 +193,29 @@ function deletionText({ messages, messages_dlx: leaving = 0, consumers }: Queue)
 function Dangers({ path, queue }: { path: string; queue: Queue }) {
   const { name, messages_ready: ready, messages, consumers, message_bytes: size } = queue;
   const shown = visibleName(name);
+  const purgeLabel = `Purge ${ready ? counted(ready, 'message') : 'messages'}`;
   const purge = () =>
     ask({
-      title: `Purge ${shown}?`,
-      text: `${typeof ready === 'number' ? counted(ready, 'message') : 'All ready messages'} (${byteSize(size)}) ${ready === 1 ? 'is' : 'are'} lost for good${queue.messages_dlx ? ', and so are dead letters that wait for their target' : ''}. The queue, its bindings and its consumers stay.`,
+      title: `Purge queue ${shown}?`,
+      text: `${typeof ready === 'number' ? counted(ready, 'message') : 'All ready messages'} (${byteSize(size)}) will be permanently deleted${queue.messages_dlx ? ', along with dead letters that have not reached their target queue yet' : ''}. The queue, its bindings and its consumers are not affected.`,
       name,
-      button: `Purge ${typeof ready === 'number' ? counted(ready, 'message') : 'messages'}`,
+      button: purgeLabel,
       isDanger: true,
       run: async () => {
         await remove(`${path}/contents`);
-        return `${shown} is purged.`;
+        return `Queue ${shown} purged.`;
       },
     });
   const removed = () => {
     go('#/queues');
-    return `Queue ${shown} is deleted.`;
+    return `Queue ${shown} deleted.`;
   };
   const isUnused = messages === 0 && consumers === 0 && queue.pushes === undefined;
   // The conditions are checked again by the node, because a message or consumer may have arrived since.
   const removeUnused = () =>
     ask({
       title: `Delete queue ${shown}?`,
-      text: 'The queue is empty and has no consumers. Its bindings are deleted too, so later messages will not reach it.',
+      text: 'The queue is empty and has no consumers. Its bindings will also be deleted, so messages will no longer be routed to it.',
       button: 'Delete queue',
       isDanger: true,
       run: async () => remove(`${path}?if-empty=true&if-unused=true`).then(removed),
@@ -228,6 +229,6 @@ function Dangers({ path, queue }: { path: string; queue: Queue }) {
       isDanger: true,
       run: async () => remove(path).then(removed),
     });
-  return html`<button class="btn danger" disabled=${ready === 0} onClick=${purge}>Purge ${typeof ready === 'number' ? counted(ready, 'message') : 'messages'}…</button>
+  return html`<button class="btn danger" disabled=${ready === 0} onClick=${purge}>${purgeLabel}…</button>
     <button class="btn danger" onClick=${isUnused ? removeUnused : removeUsed}>Delete queue ${shown}…</button>`;
 }

@@ -17,7 +17,7 @@ import { useVhosts, VhostChoice, vhostField } from './vhosts.ts';
 const choices: readonly (readonly [only: string | null, title: string])[] = [
   [null, 'All'],
   ['growing', 'Growing'],
-  ['no-consumer', 'No consumer'],
+  ['no-consumer', 'No consumers'],
   ['not-empty', 'Not empty'],
   ['unavailable', 'Unavailable'],
 ];
@@ -40,13 +40,13 @@ export function QueuesPage({ route: { query } }: { route: Route }) {
 
   const showAll = () => setQuery({ name: null, vhost: null, only: null, page: null });
   const isAll = name === '' && vhost === null && only === null;
-  const empty = html`${isAll ? 'There is no queue yet.' : 'No queue matches the filter. '}
+  const empty = html`${isAll ? 'No queues yet.' : 'No queues match the filter. '}
     ${!isAll && html`<button class="btn small" onClick=${showAll}>Show all</button>`}`;
   return html`<section data-page="queues">
-    <div class="head"><h1>Queues</h1><button class="btn" onClick=${() => declareQueue(vhost ?? '/', vhosts)}>Declare queue…</button></div>
-    <div class="tools"><input type="search" placeholder="Part of a name  ( / )" aria-label="Part of a queue name" value=${name}
+    <div class="head"><h1>Queues</h1><button class="btn" onClick=${() => declareQueue(vhost ?? '/', vhosts)}>Create queue…</button></div>
+    <div class="tools"><input type="search" placeholder="Filter by queue name  ( / )" aria-label="Filter by queue name" value=${name}
         onInput=${(event: InputEvent) => setQuery({ name: (event.target as HTMLInputElement).value, page: null })} />
-      <div class="seg" role="group" aria-label="Queues that are">${choices.map(
+      <div class="seg" role="group" aria-label="Filter by state">${choices.map(
         ([choice, title]) =>
           html`<button aria-pressed=${choice === only} onClick=${() => setQuery({ only: choice, page: null })}>${title}</button>`,
       )}</div>
@@ -62,7 +62,7 @@ export function QueuesPage({ route: { query } }: { route: Route }) {
 
 function declareQueue(vhost: string, vhosts: readonly string[]): void {
   ask({
-    title: 'Declare a queue',
+    title: 'Create queue',
     fields: [
       vhostField(vhost, vhosts),
       { name: 'name', label: 'Name' },
@@ -75,12 +75,12 @@ function declareQueue(vhost: string, vhosts: readonly string[]): void {
         help: 'JSON, such as {"x-max-length": 1000, "x-dead-letter-exchange": "dlx"}',
       },
     ],
-    button: 'Declare queue',
+    button: 'Create queue',
     run: async (values) => {
       const declared = { 'x-queue-type': values.type, ...readTable(values.arguments ?? '', 'Arguments') };
       await put(apiPath('queues', values.vhost!, values.name!), { durable: true, arguments: declared });
       go(linkTo('queues', values.vhost!, values.name!));
-      return `Queue ${values.name} is declared.`;
+      return `Queue ${values.name} created.`;
     },
   });
 }

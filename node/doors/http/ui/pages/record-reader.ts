@@ -17,7 +17,7 @@ export function fail(reason: string): never {
 }
 
 export function checkDepth(depth: number): void {
-  if (depth > depthMax) fail(`more than ${depthMax} levels are nested`);
+  if (depth > depthMax) fail(`the data is nested more than ${depthMax} levels deep`);
 }
 
 /** Names are bounded, because each type in a scope repeats the scope's name. */
@@ -53,7 +53,7 @@ export class RecordReader {
   /** Returns the place after the next `length` bytes. */
   endOf(length: number | bigint): number {
     const end = this.at + Number(length);
-    return end >= this.at && end <= this.end ? end : fail('the bytes end within a value');
+    return end >= this.at && end <= this.end ? end : fail('the data ends in the middle of a value');
   }
 
   take(length: number | bigint): Uint8Array {
@@ -99,7 +99,7 @@ export class RecordReader {
     try {
       return utf8.decode(bytes);
     } catch {
-      return fail('a text is not UTF-8');
+      return fail('a string is not valid UTF-8');
     }
   }
 }

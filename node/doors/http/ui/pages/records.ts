@@ -80,7 +80,7 @@ export function Records({ route, stream, title }: { route: Route; stream: Queue;
       (error: Error) => setProblem(error.message),
     );
   return html`<div class="panel" ref=${panel}><div class="head"><h2>${title}</h2><div class="tools">
-      <input type="search" aria-label="Read from" placeholder="Offset, time, or 1h" value=${typed ?? asked} spellcheck=${false}
+      <input type="search" aria-label="Read from" placeholder="Offset, time or age (1h)" value=${typed ?? asked} spellcheck=${false}
         onInput=${(event: Event) => setTyped((event.target as HTMLInputElement).value)}
         onChange=${(event: Event) => show((event.target as HTMLInputElement).value.trim() || null)} />
       <button class="btn small" disabled=${from <= first || asked === `${first}`} onClick=${showOlder}>Older</button>
@@ -88,6 +88,6 @@ export function Records({ route, stream, title }: { route: Route; stream: Queue;
       <button class="btn small" onClick=${() => (asked === '' ? setReads(reads + 1) : show(null))}>Latest</button></div></div>
     ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
     ${records === null && problem === null && html`<p class="pad muted">Loading…</p>`}
-    ${records?.length === 0 && html`<p class="pad muted">${asked === '' ? 'No records.' : 'There is no record from there on.'}</p>`}
+    ${records?.length === 0 && html`<p class="pad muted">${asked === '' ? 'No records.' : 'No records at or after this position.'}</p>`}
     ${records !== null && records.length > 0 && html`<${Messages} path=${path} messages=${records} />`}</div>`;
 }

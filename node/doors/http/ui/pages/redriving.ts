@@ -9,21 +9,21 @@ import { post, remove } from './requests.ts';
 
 export function redriveQueue(path: string, name: string): void {
   ask({
-    title: `Redrive all messages of ${name}`,
-    text: 'A message leaves this queue only once the other one has it, so none is lost. The redrive continues if you close this page, and if nodes fail.',
+    title: `Redrive all messages in ${name}`,
+    text: 'A redrive sends dead letters back to their source queues as a background job. It continues if you close this page or a node fails. Each message is removed from this queue only after the destination queue has stored it, so no messages are lost.',
     fields: [
       {
         name: 'to',
-        label: 'To queue',
+        label: 'Destination queue',
         optional: true,
-        help: 'Leave this empty to return each message to the queue that it came from.',
+        help: 'Leave this empty to send each message back to its source queue.',
       },
-      { name: 'pace', label: 'Messages a second at most', type: 'number', value: '10000' },
+      { name: 'pace', label: 'Maximum messages per second', type: 'number', value: '10000' },
     ],
     button: 'Redrive messages',
     run: async ({ to = '', pace }) => {
       await post(`${path}/redrive`, { ...(to === '' ? {} : { to }), per_second: Number(pace) });
-      return `The redrive of ${name} has started.`;
+      return `Redrive of queue ${name} started.`;
     },
   });
 }
@@ -34,21 +34,21 @@ export function Redriving({ path, queue: { redrive } }: { path: string; queue: Q
   const cancel = () =>
     doNow(async () => {
       await remove(`${path}/redrive`);
-      return 'The redrive is cancelled.';
+      return 'Redrive cancelled.';
     });
   return html`<div class="panel pad stack"><b>${titles[state]}</b>
-    <span>${count(moved)} of ${counted(total, 'message')} moved ${to === null ? 'back to the queues that they came from' : `to ${to}`}${departing > 0 && `, ${count(departing)} of them still on their way`}.</span>
+    <span>${count(moved)} of ${counted(total, 'message')} moved ${to === null ? 'back to the source queues' : `to ${to}`}${departing > 0 && ` (${count(departing)} still in transit)`}.</span>
     ${
       state === 'running' &&
-      html`<progress max=${total} value=${moved} aria-label="Moved messages"></progress>
-      <div><button class="btn small" onClick=${cancel}>Cancel the redrive</button></div>`
+      html`<progress max=${total} value=${moved} aria-label="Redrive progress"></progress>
+      <div><button class="btn small" onClick=${cancel}>Cancel redrive</button></div>`
     }
-    ${state === 'failed' && html`<span>The queue that a message came from does not exist. Declare it again, or redrive to another queue.</span>`}</div>`;
+    ${state === 'failed' && html`<span>The source queue of a message no longer exists. Create that queue again, or redrive to another queue.</span>`}</div>`;
 }
 
 const titles: Readonly<Record<Redrive['state'], string>> = {
   running: 'Redrive in progress',
-  done: 'The last redrive is done',
+  done: 'The last redrive completed',
   cancelled: 'The last redrive was cancelled',
   failed: 'The last redrive failed',
 };

@@ -50,13 +50,13 @@ export async function ask(path: string, { method = 'GET', body, isLive = false }
   const headers = { accept: 'application/json', 'x-warren-ui': isLive ? 'live' : 'user' };
   const sent = body === undefined ? {} : { body: body instanceof Blob ? body : JSON.stringify(body) };
   const response = await fetch(path.replace(/^\//, ''), { method, headers, ...sent }).catch(() => null);
-  if (response === null) throw new RequestError(0, 'The node does not answer.');
+  if (response === null) throw new RequestError(0, 'The node is not responding.');
   const text = await response.text().catch(() => '');
   const value = parse(text);
   if (response.ok) return value;
   const { error = '', reason = '', detail = reason } = (value ?? {}) as Readonly<Record<string, string | undefined>>;
   if (isSignedOut(response.status, error)) signedOut();
-  throw new RequestError(response.status, detail || error || `The node answered with status ${response.status}.`);
+  throw new RequestError(response.status, detail || error || `The request failed with HTTP status ${response.status}.`);
 }
 
 /** True if the login has ended. RabbitMQ's API also uses status 401 for missing permissions, so the error decides. */

@@ -15,16 +15,16 @@ function split(milliseconds: number): readonly [number: number, unit: Unit] {
   return [milliseconds / millisecondsOf[unit], unit];
 }
 
-/** `7 days`, `36 hours, up to 1.0 GiB a partition`, `for ever`. */
+/** `7 days`, `36 hours, up to 1.0 GiB per partition`, `unlimited`. */
 export function retentionText({ milliseconds, bytes, compacted }: Retention): string {
   const [number, unit] = split(milliseconds ?? 0);
   const limits = [
-    compacted && 'the latest record of each key',
+    compacted && 'latest record per key',
     milliseconds !== null &&
       (unit !== 'days' && number >= 1000 ? duration(milliseconds / 1000) : counted(number, unit.slice(0, -1))),
-    bytes !== null && `up to ${byteSize(bytes)} a partition`,
+    bytes !== null && `up to ${byteSize(bytes)} per partition`,
   ];
-  return limits.filter(Boolean).join(', ') || 'for ever';
+  return limits.filter(Boolean).join(', ') || 'unlimited';
 }
 
 /** An empty `age` or `size` is no limit. `size`: MiB. */
@@ -42,8 +42,8 @@ export function readForm({ age, unit, size }: RetentionForm, before: Retention):
     milliseconds:
       age === shown.age && unit === shown.unit
         ? before.milliseconds
-        : readLimit(age, millisecondsOf[unit as Unit], 'The time'),
-    bytes: size === shown.size ? before.bytes : readLimit(size, mebibyte, 'The size'),
+        : readLimit(age, millisecondsOf[unit as Unit], 'The retention time'),
+    bytes: size === shown.size ? before.bytes : readLimit(size, mebibyte, 'The maximum size'),
     compacted: before.compacted,
   };
 }
@@ -52,7 +52,7 @@ function readLimit(text: string, factor: number, what: string): number | null {
   if (text.trim() === '') return null;
   const limit = /^\d+(\.\d+)?$/.test(text.trim()) ? Math.round(Number(text) * factor) : 0;
   if (limit > 0 && Number.isSafeInteger(limit)) return limit;
-  throw new Error(`${what} must be a number above 0, such as 7 or 1.5, or empty for no limit.`);
+  throw new Error(`${what} must be a number greater than 0, such as 7 or 1.5. Leave the field empty for no limit.`);
 }
 
 /** True if records may go that `before` has kept. */

@@ -7,25 +7,25 @@ import { html } from './html.ts';
 const titles: Readonly<Record<string, string>> = {
   'max-length': 'Max length',
   'max-length-bytes': 'Max size',
-  'max-age': 'Keeps records for',
+  'max-age': 'Retention time',
   compacted: 'Compacted',
-  overflow: 'When full',
+  overflow: 'Overflow behavior',
   'delivery-limit': 'Delivery limit',
-  'dead-letter-exchange': 'Dead letters to',
+  'dead-letter-exchange': 'Dead-letter exchange',
   'dead-letter-routing-key': 'Dead-letter routing key',
   'dead-letter-strategy': 'Dead-letter strategy',
-  'message-ttl': 'Messages expire after',
-  expires: 'Deleted when unused for',
+  'message-ttl': 'Message TTL',
+  expires: 'Expires when unused for',
   'queue-type': 'Type',
   'single-active-consumer': 'Single active consumer',
   'max-priority': 'Max priority',
-  'message-groups': 'Ordered groups',
-  'delayed-retry-type': 'Returned messages wait',
-  'delayed-retry-min': 'First retry after',
-  'delayed-retry-max': 'Longest delay of a retry',
-  'delayed-retry-multiplier': 'Each retry waits longer by',
-  'deduplication-window': 'Repeats are dropped for',
-  'consumer-timeout': 'Consumers may keep a message for',
+  'message-groups': 'Message groups',
+  'delayed-retry-type': 'Delayed retry type',
+  'delayed-retry-min': 'Min retry delay',
+  'delayed-retry-max': 'Max retry delay',
+  'delayed-retry-multiplier': 'Retry delay multiplier',
+  'deduplication-window': 'Deduplication window',
+  'consumer-timeout': 'Consumer timeout',
 };
 /** Settings that are times in milliseconds. */
 const times: ReadonlySet<string> = new Set([
@@ -56,12 +56,12 @@ export function Settings({ queue }: { queue: Queue }) {
     // The settings of the stream's topic count too, so its arguments and policies may say something else.
     const { milliseconds, bytes, compacted } = queue.retention;
     for (const name of ['max-age', 'max-length-bytes', 'compact-after', 'tombstone-age']) rows.delete(name);
-    rows.set('max-age', [milliseconds ?? 'an unlimited time', 'retention']);
+    rows.set('max-age', [milliseconds ?? 'unlimited', 'retention']);
     if (bytes !== null) rows.set('max-length-bytes', [bytes, 'retention']);
-    if (compacted) rows.set('compacted', ['to the latest record of each key', 'retention']);
+    if (compacted) rows.set('compacted', ['keeps the latest record per key', 'retention']);
   }
-  return html`<div class="panel"><h2>Settings in force</h2>
-    ${rows.size === 0 && html`<p class="pad muted">All defaults.</p>`}
+  return html`<div class="panel"><h2>Effective settings</h2>
+    ${rows.size === 0 && html`<p class="pad muted">All settings have their default values.</p>`}
     <dl class="kv">${[...rows].map(
       ([name, [value, from]]) =>
         html`<dt>${titles[name] ?? name}</dt><dd>${value === null ? dash : textOf(name, value)} <span class="tag">${from}</span></dd>`,

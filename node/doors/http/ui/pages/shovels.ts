@@ -39,7 +39,9 @@ function endOf(shovel: Shovel, side: 'src' | 'dest') {
   if (address !== undefined) return html`${visibleName(address)}${where}`;
   if (queue !== undefined) return html`${link('queues', queue)}${where}`;
   const through =
-    exchange === undefined ? "each message's exchange" : html`exchange ${link('exchanges', exchange || 'amq.default')}`;
+    exchange === undefined
+      ? "each message's original exchange"
+      : html`exchange ${link('exchanges', exchange || 'amq.default')}`;
   return html`${through}${where}${key && `, key ${key}`}`;
 }
 
@@ -51,8 +53,8 @@ const columns = (showsVhost: boolean): readonly Column<Shovel>[] => [
     cell: ({ vhost, name }) =>
       html`<a href=${linkTo('shovels', vhost, name)}>${visibleName(name)}</a>${showsVhost && html`<small>${vhost}</small>`}`,
   },
-  { title: 'From', kind: 'name w2', cell: (shovel) => endOf(shovel, 'src') },
-  { title: 'To', kind: 'name w2', cell: (shovel) => endOf(shovel, 'dest') },
+  { title: 'Source', kind: 'name w2', cell: (shovel) => endOf(shovel, 'src') },
+  { title: 'Destination', kind: 'name w2', cell: (shovel) => endOf(shovel, 'dest') },
   { title: 'State', kind: 'name', sort: 'status', cell: (shovel) => stateCell(stateOf(shovel), obstacleOf(shovel)) },
   { title: 'Waiting', kind: 'n', sort: 'waiting', cell: ({ waiting }) => count(waiting) },
   { title: 'Forwarded', kind: 'n w3', sort: 'forwarded', cell: ({ forwarded }) => count(forwarded) },
@@ -61,9 +63,9 @@ const columns = (showsVhost: boolean): readonly Column<Shovel>[] => [
 
 export function ShovelsPage({ route }: { route: Route }) {
   const vhosts = useVhosts();
-  return html`<${PagedList} route=${route} list="shovels" title="Shovels" filter="Part of a name" columns=${columns} keyOf=${keyOf}
+  return html`<${PagedList} route=${route} list="shovels" title="Shovels" filter="Filter by name" columns=${columns} keyOf=${keyOf}
     buttons=${button('Add shovel…', () => add(route.query.get('vhost') ?? '/', vhosts))}
-    empty="No shovels. A shovel passes the messages of a queue, stream or exchange on to another one, also in another virtual host or broker." />`;
+    empty="No shovels. A shovel forwards messages from one queue, stream or exchange to another. The source and destination can be in different virtual hosts or brokers." />`;
 }
 
 const pathOfQueue = ({ vhost, name }: Queue) =>
@@ -87,24 +89,24 @@ export const ShovelPage = ({ route }: { route: Route }) =>
   useBridgePage('shovel', route, (shovel: Shovel) => ({
     buttons: [
       pauseButton('shovel', shovel),
-      deleteButton('shovel', shovel, 'The messages that it has not passed on stay in their queue.'),
+      deleteButton('shovel', shovel, 'Messages that the shovel has not forwarded yet remain in their queue.'),
     ],
     headline: `${stateOf(shovel)[0]}${shovel.since === undefined ? '' : ` for ${ageOf(shovel.since)}`}`,
     figures: [
       ['Messages waiting', shovel.waiting],
-      ['On their way', shovel.pending],
+      ['In flight', shovel.pending],
       ['Forwarded', shovel.forwarded],
       ['Dropped', shovel.dropped],
     ],
     advice: obstacleOf(shovel),
-    activity: html`<dt>From</dt><dd>${endOf(shovel, 'src')}</dd><dt>To</dt><dd>${endOf(shovel, 'dest')}</dd>${runnerFacts(shovel)}`,
+    activity: html`<dt>Source</dt><dd>${endOf(shovel, 'src')}</dd><dt>Destination</dt><dd>${endOf(shovel, 'dest')}</dd>${runnerFacts(shovel)}`,
   }));
 
-const sameVhost = 'The same virtual host';
+const sameVhost = 'Same virtual host';
 const addressChoice = 'AMQP 1.0 address';
 const uriHelp = 'For another broker: amqp://USER:PASSWORD@HOST/VHOST';
 const moreHelp =
-  'JSON, such as {"dest-exchange-key": "orders.old", "src-delete-after": "queue-length"}. An exchange as the source is bound by src-exchange-key.';
+  'JSON, such as {"dest-exchange-key": "orders.old", "src-delete-after": "queue-length"}. If the source is an exchange, src-exchange-key sets the binding key.';
 
 function add(chosen: string, vhosts: readonly string[]): void {
   const choices = ['queue', 'exchange', addressChoice];
@@ -115,18 +117,29 @@ function add(chosen: string, vhosts: readonly string[]): void {
   const uriOf = (vhost: string) => `amqp:///${encodeURIComponent(vhost)}`;
   ask({
     title: 'Add shovel',
-    text: 'It acts with your permissions, and declares missing queues. A stream counts as a queue. A shovel of the same name is replaced.',
+    text: 'The shovel runs with your permissions and declares any missing queues. For a stream, select the type "queue". An existing shovel with the same name will be replaced.',
     fields: [
       vhostField(chosen, vhosts),
       { name: 'name', label: 'Name' },
-      { name: 'from', label: 'From', type: 'choice', choices, value: 'queue' },
-      { name: 'source', label: 'Name of the source' },
-      { name: 'fromUri', label: 'Broker of the source', optional: true, help: uriHelp },
-      { name: 'to', label: 'To', type: 'choice', choices, value: 'queue' },
-      { name: 'destination', label: 'Name of the destination' },
-      { name: 'other', label: 'Destination is in', type: 'choice', choices: [sameVhost, ...vhosts], value: sameVhost },
-      { name: 'toUri', label: 'Or at this broker', optional: true },
-      { name: 'more', label: 'Further fields', optional: true, help: moreHelp },
+      { name: 'from', label: 'Source type', type: 'choice', choices, value: 'queue' },
+      { name: 'source', label: 'Source name' },
+      { name: 'fromUri', label: 'Source URI', optional: true, help: uriHelp },
+      { name: 'to', label: 'Destination type', type: 'choice', choices, value: 'queue' },
+      { name: 'destination', label: 'Destination name' },
+      {
+        name: 'other',
+        label: 'Destination virtual host',
+        type: 'choice',
+        choices: [sameVhost, ...vhosts],
+        value: sameVhost,
+      },
+      {
+        name: 'toUri',
+        label: 'Destination URI',
+        optional: true,
+        help: 'For another broker. Overrides the destination virtual host.',
+      },
+      { name: 'more', label: 'Additional fields', optional: true, help: moreHelp },
     ],
     button: 'Add shovel',
     run: async ({
@@ -144,9 +157,9 @@ function add(chosen: string, vhosts: readonly string[]): void {
       await define('shovel', vhost, name, {
         ...{ 'src-uri': fromUri || uriOf(vhost), ...endFields('src', from, source) },
         ...{ 'dest-uri': toUri || uriOf(other === sameVhost ? vhost : other), ...endFields('dest', to, destination) },
-        ...readTable(more, 'Further fields'),
+        ...readTable(more, 'Additional fields'),
       });
-      return `Shovel ${name} is added.`;
+      return `Shovel ${name} added.`;
     },
   });
 }

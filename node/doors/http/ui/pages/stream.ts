@@ -49,7 +49,7 @@ export function StreamPage({ route, path, stream, at, bindings }: Props) {
         <${Settings} queue=${stream} />
         <${Balance} queue=${stream} />
         <${Replicas} queue=${stream} />
-        <div class="panel pad stack"><b>Cannot be undone</b><${Deletion} path=${path} stream=${stream} /></div>
+        <div class="panel pad stack"><b>Danger zone</b><${Deletion} path=${path} stream=${stream} /></div>
       </div></div></section>`;
 }
 
@@ -76,16 +76,16 @@ function Summary({ stream, at }: { stream: Queue; at: number }) {
   const slowest = slowestOf(stream);
   const figures: readonly (readonly [title: string, figure: string, more: string])[] = [
     [
-      'Goes back',
+      'Oldest record',
       duration(goesBack),
       goesBack === undefined
         ? ''
-        : `to ${new Date(since!).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' })}`,
+        : `stored ${new Date(since!).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' })}`,
     ],
-    ['Keeps', byteSize(bytes), typeof messages === 'number' ? counted(messages, 'record') : ''],
-    ['New in an hour', byteSize(anHour), published === undefined ? '' : `${rate(published)} records a second`],
+    ['Size', byteSize(bytes), typeof messages === 'number' ? counted(messages, 'record') : ''],
+    ['Growth per hour', byteSize(anHour), published === undefined ? '' : `${rate(published)} records/s`],
     [
-      'Furthest behind',
+      'Largest lag',
       slowest?.most == null
         ? dash
         : `${slowest.lag === slowest.most ? '' : 'up to '}${counted(slowest.most, 'record')}`,
@@ -94,10 +94,12 @@ function Summary({ stream, at }: { stream: Queue; at: number }) {
   ];
   const headline =
     stream.state === 'down'
-      ? 'No node with a replica answers'
+      ? 'Unavailable: no replica is reachable'
       : messages === 0
-        ? 'There are no records'
-        : `Records of ${goesBack === undefined ? 'an unknown time' : `the last ${duration(goesBack)}`} can be read`;
+        ? 'The stream is empty'
+        : goesBack === undefined
+          ? 'The age of the oldest record is unknown'
+          : `The stream contains records from the last ${duration(goesBack)}`;
   const notes = [readers[0] && problemOf(readers[0], published), isLimited(stream) ? null : unlimited].filter(Boolean);
   return html`<div class="panel pad"><h2 id="cause">${headline}</h2>
     <ol class="flow plain">${figures.map(
@@ -107,7 +109,7 @@ function Summary({ stream, at }: { stream: Queue; at: number }) {
 }
 
 const unlimited =
-  'The stream keeps everything, until the disk is full. A policy with max-age or max-length-bytes removes old records.';
+  'The stream has no retention limit and can fill the disk. To remove old records, set max-age or max-length-bytes in a policy.';
 
 const isLimited = ({ retention }: Queue): boolean =>
   retention === undefined || retention.milliseconds !== null || retention.bytes !== null || retention.compacted;
@@ -118,10 +120,11 @@ const behindSeconds = 5;
 function problemOf(reader: StreamReader, published: Known<number>): string | null {
   const { connection, behind, ack_rate: reads } = reader;
   if (!behind || reader.push !== undefined || isShovelReader(reader)) return null;
-  if (connection === null) return `Reader ${nameOf(reader)} is not connected, and misses ${counted(behind, 'record')}.`;
+  if (connection === null)
+    return `Reader ${nameOf(reader)} is not connected and is ${counted(behind, 'record')} behind.`;
   if (typeof published !== 'number' || typeof reads !== 'number') return null;
   if (reads >= published || behind < published * behindSeconds) return null;
-  return `Reader ${nameOf(reader)} falls further behind: it reads ${rate(reads)} records a second, and ${rate(published)} come.`;
+  return `Reader ${nameOf(reader)} is falling behind: it reads ${rate(reads)} records/s, but publishers write ${rate(published)} records/s.`;
 }
 
 function Readers({ readers }: { readers: readonly StreamReader[] }) {
@@ -139,7 +142,7 @@ function Readers({ readers }: { readers: readonly StreamReader[] }) {
     },
     { title: 'User', kind: 'w2', cell: ({ user }: StreamReader) => user ?? dash },
     { title: 'Node', kind: 'w2', cell: ({ node }: StreamReader) => node ?? dash },
-    { title: 'Behind', kind: 'n', cell: ({ behind }: StreamReader) => count(behind) },
+    { title: 'Lag', kind: 'n', cell: ({ behind }: StreamReader) => count(behind) },
     { title: 'Reads/s', kind: 'n', cell: ({ ack_rate: reads }: StreamReader) => rate(reads) },
   ];
   const keyOf = ({ name, channel }: StreamReader) => `${channel} ${name}`;
@@ -163,7 +166,7 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
       cell: ({ state, pending }: StreamGroup) => (pending === undefined ? state : `Redis, ${count(pending)} pending`),
     },
     { title: 'Members', kind: 'n w2', cell: ({ members }: StreamGroup) => count(members) },
-    { title: 'Behind', kind: 'n', cell: ({ behind, behind_max: most }: StreamGroup) => lagText(behind, most) },
+    { title: 'Lag', kind: 'n', cell: ({ behind, behind_max: most }: StreamGroup) => lagText(behind, most) },
     {
       title: 'Next record',
       kind: 'n',
@@ -176,11 +179,11 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
 
 function Deletion({ path, stream: { name, messages, topic = name } }: { path: string; stream: Queue }) {
   const shown = visibleName(name);
-  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All its records'} ${messages === 1 ? 'is' : 'are'} lost for good, and its readers stop.${topic === name ? '' : ` Kafka's clients then see no later partition of topic ${visibleName(topic)}.`}`;
+  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all readers of the stream will stop.${topic === name ? '' : ` Kafka clients will no longer see the higher-numbered partitions of topic ${visibleName(topic)}.`}`;
   const run = async () => {
     await remove(path);
     go(linkTo('topics'));
-    return `Stream ${shown} is deleted.`;
+    return `Stream ${shown} deleted.`;
   };
   const confirm = () =>
     ask({ title: `Delete stream ${shown}?`, text, name, button: 'Delete stream', isDanger: true, run });

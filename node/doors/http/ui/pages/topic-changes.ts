@@ -24,15 +24,21 @@ const pathOf = ({ vhost, name }: Pick<Topic, 'vhost' | 'name'>): string => apiPa
 function retentionFields(retention: Retention): Field[] {
   const { age, unit, size } = formOf(retention);
   return [
-    { name: 'age', label: 'Keep records for', value: age, optional: true, help: 'Empty: for ever.' },
-    { name: 'unit', label: 'Unit of time', type: 'choice', choices: Object.keys(millisecondsOf), value: unit },
-    { name: 'size', label: 'Most MiB in each partition', value: size, optional: true, help: 'Empty: no limit.' },
+    { name: 'age', label: 'Retention time', value: age, optional: true, help: 'Leave empty to keep records forever.' },
+    { name: 'unit', label: 'Time unit', type: 'choice', choices: Object.keys(millisecondsOf), value: unit },
+    {
+      name: 'size',
+      label: 'Maximum size per partition (MiB)',
+      value: size,
+      optional: true,
+      help: 'Leave empty for no size limit.',
+    },
   ];
 }
 
 export function makeTopic(vhost: string, vhosts: readonly string[]): void {
   ask({
-    title: 'Make a topic',
+    title: 'Create topic',
     fields: [
       vhostField(vhost, vhosts),
       { name: 'name', label: 'Name' },
@@ -41,18 +47,18 @@ export function makeTopic(vhost: string, vhosts: readonly string[]): void {
         label: 'Partitions',
         type: 'number',
         value: '3',
-        help: 'So many consumers of a group can read at once. Partitions can be added, but not removed.',
+        help: 'The maximum number of consumers in one group that can read in parallel. You can add partitions later, but you cannot remove them.',
       },
       ...retentionFields(usual),
     ],
-    button: 'Make topic',
+    button: 'Create topic',
     run: async (values) => {
       const { vhost: of = '/', name = '', partitions } = values;
       const path = pathOf({ vhost: of, name });
       const settings = settingsFor(readForm(values as RetentionForm, usual), null);
       await put(path, { partitions: Number(partitions), settings, if: 'absent' });
       go(linkTo('topics', of, name));
-      return `Topic ${visibleName(name)} is made.`;
+      return `Topic ${visibleName(name)} created.`;
     },
   });
 }
@@ -63,12 +69,12 @@ export function changeRetention(topic: Topic): void {
   const apply = async (after: Retention) => {
     await put(pathOf(topic), { settings: settingsFor(after, before), if: 'present' });
     const { retention }: Topic = await get(`${pathOf(topic)}?streams_count=0`);
-    const why = keepsLess(retention, after) ? ' A policy allows no more.' : '';
+    const why = keepsLess(retention, after) ? ' A policy prevents a longer retention.' : '';
     return `Retention of ${shown}: ${retentionText(retention)}.${why}`;
   };
   ask({
     title: `Change the retention of ${shown}`,
-    text: `Now: ${retentionText(before)}.`,
+    text: `Current retention: ${retentionText(before)}.`,
     fields: retentionFields(before),
     button: 'Change retention',
     run: async (values) => {
@@ -76,7 +82,7 @@ export function changeRetention(topic: Topic): void {
       if (!keepsLess(after, before)) return apply(after);
       ask({
         title: `Shorten the retention of ${shown}?`,
-        text: `New: ${retentionText(after)}. Records beyond that are lost for good, also those that nobody has read.`,
+        text: `New retention: ${retentionText(after)}. Records outside these limits will be permanently deleted, even if they have not been read.`,
         name,
         button: 'Shorten retention',
         isDanger: true,
@@ -91,12 +97,14 @@ export function addPartitions(topic: Topic): void {
   const shown = visibleName(topic.name);
   ask({
     title: `Add partitions to ${shown}`,
-    text: `It has ${counted(topic.partitions, 'partition')}, and none can be removed. New records of a key may go to another partition, and then be read before older ones.`,
-    fields: [{ name: 'partitions', label: 'Partitions in all', type: 'number', value: `${topic.partitions + 1}` }],
+    text: `The topic has ${counted(topic.partitions, 'partition')}. Partitions cannot be removed later. After this change, a key may map to a different partition, so its new records may be read before its older records.`,
+    fields: [
+      { name: 'partitions', label: 'Total number of partitions', type: 'number', value: `${topic.partitions + 1}` },
+    ],
     button: 'Add partitions',
     run: async ({ partitions }) => {
       await put(pathOf(topic), { partitions: Number(partitions), if: 'present' });
-      return `Topic ${shown} has ${counted(Number(partitions), 'partition')}.`;
+      return `Topic ${shown} now has ${counted(Number(partitions), 'partition')}.`;
     },
   });
 }
@@ -107,12 +115,14 @@ export function deleteTopic(topic: Topic): void {
   const run = async () => {
     await remove(pathOf(topic));
     go(linkTo('topics'));
-    return `Topic ${shown} is deleted.`;
+    return `Topic ${shown} deleted.`;
   };
   const confirm = ({ records: lost }: Topic) => {
-    const loss = lost === 1 ? '1 record is' : `${lost === null ? 'All its records' : counted(lost, 'record')} are`;
+    const loss = lost === null ? 'All records' : counted(lost, 'record');
     const text =
-      lost === 0 ? 'It has no records, but its readers stop.' : `${loss} lost for good, and its readers stop.`;
+      lost === 0
+        ? 'The topic is empty. All readers of the topic will stop.'
+        : `${loss} will be permanently deleted, and all readers of the topic will stop.`;
     ask({ title: `Delete topic ${shown}?`, text, name, button: 'Delete topic', isDanger: true, run });
   };
   // The page may be paused, so its figures may be old.

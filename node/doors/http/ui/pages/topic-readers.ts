@@ -49,18 +49,18 @@ export function TopicReaders({ topic }: { topic: ShownTopic }) {
   const columns: readonly Column<TopicReader>[] = [
     { title: 'Reader', kind: 'name', cell: (reader) => linkOf(vhost, reader) },
     {
-      title: 'By',
+      title: 'Type',
       kind: 'w2',
       cell: (reader) => bridgeOf(reader) ?? { kafka: 'Kafka', amqp: 'AMQP', redis: 'Redis' }[reader.protocol],
     },
     { title: 'State', kind: 'w2', cell: (reader) => (bridgeOf(reader) === null ? stateOf(reader) : dash) },
-    { title: 'Behind', kind: 'n', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
+    { title: 'Lag', kind: 'n', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
     {
       title: 'Next record',
       cell: ({ furthest }) =>
         furthest === null
           ? dash
-          : html`<a href=${linkToRecord(vhost, name, furthest.partition, furthest.offset)} title="In the partition with the greatest lag"
+          : html`<a href=${linkToRecord(vhost, name, furthest.partition, furthest.offset)} title="Show the next record in the partition with the largest lag"
               >${count(furthest.offset)}${!topic.plain && ` in partition ${furthest.partition}`}</a>`,
     },
     {
@@ -75,6 +75,6 @@ export function TopicReaders({ topic }: { topic: ShownTopic }) {
   // By name, so that rows keep their places while lags change.
   const rows = readers.toSorted((a, b) => readerName(a).localeCompare(readerName(b)));
   return html`<div class="panel"><h2>Readers</h2>
-    <${Table} label="Readers" columns=${columns} rows=${rows} keyOf=${readerKey} empty="No consumer group, named reader or consumer. Reads without one count only in the rate." />
-    ${!topic.readers_complete && html`<p class="pad muted">A node does not answer, so readers may be missing.</p>`}</div>`;
+    <${Table} label="Readers" columns=${columns} rows=${rows} keyOf=${readerKey} empty="No consumer groups, named readers or consumers. Other reads appear only in the read rate." />
+    ${!topic.readers_complete && html`<p class="pad muted">A node is not responding, so this list may be incomplete.</p>`}</div>`;
 }

@@ -34,7 +34,7 @@ export function TopicPage({ route }: { route: Route }) {
   const back = html`<a href=${linkTo('topics')}>Topics</a>`;
   if (answer?.status !== 200)
     return html`<section data-page="topic"><div>${back}<h1>${visibleName(name)}</h1></div>
-      ${answer !== null && html`<p class="panel pad" role="alert">${answer.status === 404 ? 'There is no such topic. It was deleted, or never made in this virtual host.' : (answer.body as { reason?: string }).reason}</p>`}</section>`;
+      ${answer !== null && html`<p class="panel pad" role="alert">${answer.status === 404 ? 'Topic not found. It was deleted or has never been created in this virtual host.' : (answer.body as { reason?: string }).reason}</p>`}</section>`;
   const topic = answer.body;
   const stream = topic.streams.find((one) => one.partition === partition);
   return html`<section data-page="topic">
@@ -48,24 +48,24 @@ export function TopicPage({ route }: { route: Route }) {
     <${Summary} topic=${topic} at=${answer.at} />
     <${Charts} topic=${topic} at=${answer.at} />
     <${TopicReaders} topic=${topic} />
-    ${stream && html`<${Records} key=${stream.name} route=${route} stream=${stream} title=${topic.plain ? 'Records' : `Records of partition ${partition}`} />`}
+    ${stream && html`<${Records} key=${stream.name} route=${route} stream=${stream} title=${topic.plain ? 'Records' : `Records in partition ${partition}`} />`}
     <${Find} vhost=${vhost} name=${topic.name} kind="topic" />
     <div class="main-rail"><${Partitions} topic=${topic} chosen=${partition} first=${first} />
       <div class="stack rail"><${Settings} topic=${topic} />
-        <div class="panel pad stack"><b>Cannot be undone</b>
+        <div class="panel pad stack"><b>Danger zone</b>
           <button class="btn danger" onClick=${() => deleteTopic(topic)}>Delete topic…</button></div></div></div></section>`;
 }
 
 function headlineOf({ records, readers, readers_complete: isComplete }: ShownTopic): string {
   const [slowest] = readers;
-  if (records === null) return 'A partition does not answer';
+  if (records === null) return 'A partition is unavailable';
   if (slowest?.lag_max) {
     const { lag, lag_max: most } = slowest;
     return `${readerName(slowest)} is ${lagText(lag, most)} ${most === 1 ? 'record' : 'records'} behind`;
   }
-  if (!isComplete || readers.some(({ lag }) => lag === null)) return 'The lag of some readers is not known';
-  if (slowest !== undefined) return readers.length === 1 ? 'Its reader is up to date' : 'All readers are up to date';
-  return records === 0 ? 'There are no records' : 'No group or consumer reads this topic';
+  if (!isComplete || readers.some(({ lag }) => lag === null)) return 'The lag of some readers is unknown';
+  if (slowest !== undefined) return readers.length === 1 ? 'The reader is up to date' : 'All readers are up to date';
+  return records === 0 ? 'The topic is empty' : 'This topic has no readers';
 }
 
 function Summary({ topic, at }: { topic: ShownTopic; at: number }) {
@@ -73,13 +73,13 @@ function Summary({ topic, at }: { topic: ShownTopic; at: number }) {
   const oldest = since === null ? '' : `the oldest record is ${duration(Math.max(0, at - since) / 1000)} old`;
   const [limit, ...limits] = retentionText({ ...retention, compacted: false }).split(', ');
   const figures: readonly (readonly [title: string, figure: string, more: string])[] = [
-    ['Written', `${rate(topic.publish_rate)}/s`, 'records, by all protocols'],
+    ['Written', `${rate(topic.publish_rate)}/s`, 'records, all protocols'],
     ['Read', `${rate(topic.read_rate)}/s`, counted(readers.length, 'reader')],
     ['Size', byteSize(bytes), records === null ? '' : counted(records, 'record')],
     [
       'Retention',
       limit!,
-      [retention.compacted && 'the latest record of each key', ...limits, oldest].filter(Boolean).join('; '),
+      [retention.compacted && 'latest record per key', ...limits, oldest].filter(Boolean).join('; '),
     ],
   ];
   return html`<div class="panel pad"><h2 id="cause">${headlineOf(topic)}</h2>
@@ -98,13 +98,13 @@ function Charts({ topic, at }: { topic: ShownTopic; at: number }) {
     );
   const reader = readers.find((one) => readerKey(one) === history.reader);
   return html`<div class=${reader === undefined ? 'stack' : 'two'}>
-    <${Chart} title="Records a second" seconds=${chartSeconds} lines=${[
+    <${Chart} title="Records per second" seconds=${chartSeconds} lines=${[
       { name: 'Written', now: `${rate(written)}/s`, points: pointsOf('in', history.publish_rate, written) },
       { name: 'Read', now: `${rate(read)}/s`, points: pointsOf('out', history.read_rate, read) },
     ]} />
     ${
       reader &&
-      html`<${Chart} key=${history.reader} title="Records behind" isFilled seconds=${chartSeconds} lines=${[
+      html`<${Chart} key=${history.reader} title="Lag (records)" isFilled seconds=${chartSeconds} lines=${[
         {
           name: readerName(reader),
           now: lagText(reader.lag, reader.lag_max),
@@ -121,7 +121,7 @@ function Partitions({ topic, chosen, first }: { topic: ShownTopic; chosen: numbe
     {
       title: 'Partition',
       cell: ({ partition = 0, state }) =>
-        html`<button class="link" aria-label=${`Show the records of partition ${partition}`} onClick=${() => choose(partition, '-10')}>${partition}</button>
+        html`<button class="link" aria-label=${`Show the records in partition ${partition}`} onClick=${() => choose(partition, '-10')}>${partition}</button>
           ${state === 'down' && html`<span class="tag bad">Unavailable</span>`}`,
     },
     {
@@ -131,13 +131,13 @@ function Partitions({ topic, chosen, first }: { topic: ShownTopic; chosen: numbe
     },
     { title: 'Records', kind: 'n', cell: ({ messages }) => count(messages) },
     { title: 'Size', kind: 'n', cell: ({ message_bytes: bytes }) => byteSize(bytes) },
-    { title: 'In /s', kind: 'n', cell: ({ message_stats: stats }) => rate(rateOf(stats, 'publish')) },
+    { title: 'In/s', kind: 'n', cell: ({ message_stats: stats }) => rate(rateOf(stats, 'publish')) },
     { title: 'Next offset', kind: 'n w2', cell: ({ next_offset: next }) => count(next) },
     { title: 'Leader', kind: 'w2', cell: ({ leader }) => leader ?? dash },
   ];
   const next = first + partitionsShown;
   return html`<div class="panel"><h2>Partitions</h2>
-    <${Table} label="Partitions" columns=${columns} rows=${topic.streams} keyOf=${queueKey} empty=${`There is no partition ${chosen}.`}
+    <${Table} label="Partitions" columns=${columns} rows=${topic.streams} keyOf=${queueKey} empty=${`Partition ${chosen} does not exist.`}
       rowClass=${({ partition }: Queue) => (partition === chosen && topic.partitions > 1 ? 'on' : '')} />
     ${
       (first > 0 || topic.partitions > partitionsShown) &&

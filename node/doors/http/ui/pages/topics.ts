@@ -24,15 +24,15 @@ const columns = (showsVhost: boolean): readonly Column<ListedTopic>[] => [
   { title: 'Partitions', kind: 'n w2', sort: 'partitions', cell: ({ partitions }) => count(partitions) },
   { title: 'Records', kind: 'n', sort: 'records', cell: ({ records }) => count(records) },
   { title: 'Size', kind: 'n', sort: 'bytes', cell: ({ bytes }) => byteSize(bytes) },
-  { title: 'In /s', kind: 'n w2', sort: 'publish_rate', cell: (topic) => rate(topic.publish_rate) },
-  { title: 'Read /s', kind: 'n w2', sort: 'read_rate', cell: (topic) => rate(topic.read_rate) },
+  { title: 'In/s', kind: 'n w2', sort: 'publish_rate', cell: (topic) => rate(topic.publish_rate) },
+  { title: 'Read/s', kind: 'n w2', sort: 'read_rate', cell: (topic) => rate(topic.read_rate) },
   { title: 'Retention', kind: 'w2', cell: ({ retention }) => retentionText(retention) },
 ];
 
 export function TopicsPage({ route }: { route: Route }) {
   const vhosts = useVhosts();
-  const button = html`<button class="btn" onClick=${() => makeTopic(route.query.get('vhost') ?? '/', vhosts)}>Make topic…</button>`;
-  return html`<${PagedList} route=${route} list="topics" title="Topics" filter="Part of a topic's name" columns=${columns}
+  const button = html`<button class="btn" onClick=${() => makeTopic(route.query.get('vhost') ?? '/', vhosts)}>Create topic…</button>`;
+  return html`<${PagedList} route=${route} list="topics" title="Topics" filter="Filter by topic name" columns=${columns}
     keyOf=${({ vhost, name, plain }: ListedTopic) => `${vhost}\n${plain}\n${name}`} buttons=${button}
-    empty="There is no topic yet. Make one here or with a client of Kafka, or declare a stream by AMQP." />`;
+    empty="No topics yet. Create a topic here or with a Kafka client, or declare a stream over AMQP." />`;
 }

@@ -47,12 +47,12 @@ export function Traffic({ route, name, at, stats, totals, levelsTitle, behind }:
   const seen = (what: string, value: Known<number>) => remember(`${what} ${name}`, at, value);
   const levels = historyOf(levelPoints(totals.messages_ready_details), seen('ready', ready));
   const perSecond = (value: Known<number>) => (typeof value === 'number' ? `${rate(value)}/s` : rate(value));
-  return html`<div class="stack"><div class="head"><h2>Traffic</h2><div class="seg" role="group" aria-label="Time shown">${ranges.map(
+  return html`<div class="stack"><div class="head"><h2>Traffic</h2><div class="seg" role="group" aria-label="Time range">${ranges.map(
     ([title, length], index) =>
       html`<button aria-pressed=${length === seconds} onClick=${() => setQuery({ range: index === 0 ? null : `${length}` })}>${title}</button>`,
   )}</div></div>
   <div class="two">
-    <${Chart} title="Messages a second" seconds=${seconds} lines=${[
+    <${Chart} title="Messages per second" seconds=${seconds} lines=${[
       { name: 'Published', now: perSecond(published), points: historyOf(publishPoints(stats), seen('in', published)) },
       {
         name: isStream ? 'Read' : 'Acknowledged',
@@ -62,12 +62,12 @@ export function Traffic({ route, name, at, stats, totals, levelsTitle, behind }:
     ]} />
     <${Chart} title=${levelsTitle} isFilled seconds=${seconds} lines=${[
       {
-        name: isStream ? 'Kept' : 'Ready',
+        name: isStream ? 'Stored' : 'Ready',
         now: count(ready),
         points: levels,
       },
       {
-        name: isStream ? 'Furthest behind' : 'With consumers',
+        name: isStream ? 'Largest lag' : 'Unacked',
         now: count(isStream ? behind : held),
         points: isStream
           ? alongside(levels, seen('behind', behind))

@@ -16,7 +16,7 @@ const hintSeconds = 3;
 
 const columns = (showsVhost: boolean): readonly (Column<Transaction> | false)[] => [
   {
-    title: 'Transactional id',
+    title: 'Transactional ID',
     kind: 'name',
     cell: ({ id, vhost }) => html`${visibleName(id)}${showsVhost && html`<small>${vhost}</small>`}`,
   },
@@ -33,7 +33,7 @@ const columns = (showsVhost: boolean): readonly (Column<Transaction> | false)[] 
           html`${at > 0 && ', '}<a href=${linkTo('topics', vhost, name)} title=${`Partitions: ${partitions.join(', ')}`}>${visibleName(name)}</a>`,
       ),
   },
-  { title: 'Offsets', kind: 'w3', cell: (row) => (row.has_offsets ? 'yes' : 'no') },
+  { title: 'Includes offsets', kind: 'w3', cell: (row) => (row.has_offsets ? 'yes' : 'no') },
   { title: 'Producer', kind: 'w3', cell: (row) => `${row.producer_id}, epoch ${row.producer_epoch}` },
   hasTag('administrator') && {
     title: 'Action',
@@ -50,24 +50,24 @@ export function TransactionsPage({ route: { query } }: { route: Route }) {
   return html`<section data-page="transactions">
     <div class="head"><h1>Transactions</h1><div class="tools"><${VhostChoice} vhosts=${vhosts} chosen=${vhost} /></div></div>
     ${answer !== null && list === null && html`<p class="panel pad" role="alert">${(answer.body as { reason?: string }).reason}</p>`}
-    ${list?.complete === false && html`<p class="panel pad" role="alert">A coordinator does not answer, so transactions may be missing.</p>`}
+    ${list?.complete === false && html`<p class="panel pad" role="alert">A transaction coordinator is not responding, so this list may be incomplete.</p>`}
     ${
       list !== null &&
       html`<div class="panel"><${Table} label="Transactions" columns=${columns(vhosts.length > 1 && vhost === null)} rows=${list.items}
-        keyOf=${(row: Transaction) => `${row.vhost}\n${row.id}`} empty=${list.complete ? 'No Kafka producer has an open transaction.' : 'No transaction is known.'} />
-      ${list.total_count > list.items.length && html`<div class="pager">The oldest ${count(list.items.length)} of ${count(list.total_count)}</div>`}</div>`
+        keyOf=${(row: Transaction) => `${row.vhost}\n${row.id}`} empty=${list.complete ? 'No Kafka producer has an open transaction.' : 'No transactions found.'} />
+      ${list.total_count > list.items.length && html`<div class="pager">Showing the oldest ${count(list.items.length)} of ${count(list.total_count)}</div>`}</div>`
     }</section>`;
 }
 
 function abort({ vhost, id, number }: Transaction): void {
   ask({
-    title: `Abort the transaction of ${visibleName(id)}?`,
-    text: 'Its records and offsets are discarded, and its producer gets an error. A producer that commits after a restart, as Flink does, loses these records.',
+    title: `Abort the transaction of producer ${visibleName(id)}?`,
+    text: 'The records and offsets in this transaction will be discarded, and the producer will receive an error. If the producer expects to commit the transaction after a restart, as Flink does, these records are lost.',
     button: 'Abort transaction',
     isDanger: true,
     run: async () => {
       await post(apiPath('transactions', vhost, 'abort'), { id, number });
-      return `The transaction of ${id} is aborted.`;
+      return `Transaction of producer ${id} aborted.`;
     },
   });
 }
@@ -80,7 +80,7 @@ export function HeldRecords({ topic: { vhost, name, held_records: held } }: { to
   const isOld = oldest !== undefined && oldest.age_seconds >= hintSeconds;
   if (!isOld && answer.body.complete) return null;
   const cause = isOld
-    ? `The oldest one here, of ${visibleName(oldest.id)}, began ${duration(oldest.age_seconds)} ago.`
-    : 'A coordinator does not answer.';
-  return html`<p class="panel pad" role="status"><b>An open transaction holds back ${counted(held, 'record')} from readers of committed records.</b> ${cause} <a href=${`${linkTo('transactions')}?${new URLSearchParams({ vhost })}`}>Show transactions</a></p>`;
+    ? `The oldest transaction on this topic belongs to producer ${visibleName(oldest.id)} and started ${duration(oldest.age_seconds)} ago.`
+    : 'A transaction coordinator is not responding.';
+  return html`<p class="panel pad" role="status"><b>An open transaction is blocking ${counted(held, 'record')} for read_committed consumers.</b> ${cause} <a href=${`${linkTo('transactions')}?${new URLSearchParams({ vhost })}`}>Show transactions</a></p>`;
 }

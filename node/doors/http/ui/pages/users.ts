@@ -9,7 +9,7 @@ import { Table } from './table.ts';
 import { useVhosts } from './vhosts.ts';
 
 const tagsHelp =
-  'management opens this UI; monitoring sees all; policymaker changes policies; administrator may do everything. Separate several tags with commas.';
+  'Comma-separated. "management" allows access to the web UI, "monitoring" allows viewing everything, "policymaker" allows changing policies, and "administrator" allows all actions.';
 
 export function Users() {
   const users = useLookup<User>('api/users');
@@ -19,7 +19,10 @@ export function Users() {
   if (users.problem !== null) return html`<h1>Users</h1><p class="panel pad" role="alert">${users.problem}</p>`;
   const columns = [
     { title: 'User', kind: 'name', cell: ({ name }: User) => [name, name === own && html`<small>you</small>`] },
-    { title: 'Tags', cell: ({ tags }: User) => tags.join(', ') || html`<span class="muted">none: AMQP only</span>` },
+    {
+      title: 'Tags',
+      cell: ({ tags }: User) => tags.join(', ') || html`<span class="muted">none (messaging only)</span>`,
+    },
     {
       title: 'Virtual hosts',
       kind: 'w2',
@@ -27,43 +30,43 @@ export function Users() {
         (permissions.rows ?? [])
           .filter(({ user }) => user === name)
           .map(({ vhost }) => vhost)
-          .join(', ') || html`<span class="tag warn lone">no virtual host</span>`,
+          .join(', ') || html`<span class="tag warn lone">no access</span>`,
     },
     {
       title: '',
       kind: 'n',
       cell: (
         user: User,
-      ) => html`<span class="tools end"><button class="btn small" onClick=${() => change(user, users)}>Change…</button>
+      ) => html`<span class="tools end"><button class="btn small" onClick=${() => change(user, users)}>Edit…</button>
         <button class="btn small" disabled=${user.name === own} onClick=${() => removeUser(user, users)}>Delete…</button></span>`,
     },
   ];
   const permissionColumns = [
     { title: 'User', kind: 'name', cell: ({ user }: Permission) => user },
     { title: 'Virtual host', cell: ({ vhost }: Permission) => vhost },
-    { title: 'Configure', kind: 'mono w2', cell: ({ configure }: Permission) => configure || '(nothing)' },
-    { title: 'Write', kind: 'mono w2', cell: ({ write }: Permission) => write || '(nothing)' },
-    { title: 'Read', kind: 'mono w2', cell: ({ read }: Permission) => read || '(nothing)' },
+    { title: 'Configure', kind: 'mono w2', cell: ({ configure }: Permission) => configure || '(none)' },
+    { title: 'Write', kind: 'mono w2', cell: ({ write }: Permission) => write || '(none)' },
+    { title: 'Read', kind: 'mono w2', cell: ({ read }: Permission) => read || '(none)' },
     {
       title: '',
       kind: 'n',
       cell: (
         permission: Permission,
-      ) => html`<span class="tools end"><button class="btn small" onClick=${() => permit(permission, users, vhosts, permissions)}>Change…</button>
+      ) => html`<span class="tools end"><button class="btn small" onClick=${() => permit(permission, users, vhosts, permissions)}>Edit…</button>
         <button class="btn small" onClick=${() => forbid(permission, permissions)}>Remove…</button></span>`,
     },
   ];
   return html`<div class="head"><h1>Users</h1><button class="btn" onClick=${() => add(users)}>Add user…</button></div>
     <div class="panel"><${Table} label="Users" columns=${columns} rows=${users.rows ?? []} keyOf=${({ name }: User) => name} /></div>
     <div class="panel"><div class="head"><h2>Permissions</h2><button class="btn small" onClick=${() => permit(null, users, vhosts, permissions)}>Add permissions…</button></div>
-      <${Table} label="Permissions" columns=${permissionColumns} rows=${permissions.rows ?? []} keyOf=${({ user, vhost }: Permission) => `${user}\n${vhost}`} empty="No user has permissions in a virtual host." /></div>`;
+      <${Table} label="Permissions" columns=${permissionColumns} rows=${permissions.rows ?? []} keyOf=${({ user, vhost }: Permission) => `${user}\n${vhost}`} empty="No permissions have been granted." /></div>`;
 }
 
 function add(users: Looked<User>): void {
   ask({
-    title: 'Add a user',
+    title: 'Add user',
     fields: [
-      { name: 'name', label: 'Name' },
+      { name: 'name', label: 'Username' },
       { name: 'password', label: 'Password', type: 'password' },
       { name: 'tags', label: 'Tags', optional: true, help: tagsHelp },
     ],
@@ -72,28 +75,28 @@ function add(users: Looked<User>): void {
       await checkAbsent(apiPath('users', name), `User ${name}`);
       await put(apiPath('users', name), { password, tags });
       await users.again();
-      return `User ${name} is added. Now add permissions in a virtual host.`;
+      return `User ${name} added. Next, give the user permissions in a virtual host.`;
     },
   });
 }
 
 function change({ name, tags }: User, users: Looked<User>): void {
   ask({
-    title: `Change user ${name}`,
+    title: `Edit user ${name}`,
     fields: [
       {
         name: 'password',
         label: 'New password',
         type: 'password',
-        help: 'This signs the user out of the web UI everywhere.',
+        help: 'Changing the password signs the user out of all web UI sessions.',
       },
       { name: 'tags', label: 'Tags', value: tags.join(', '), optional: true, help: tagsHelp },
     ],
-    button: 'Change user',
+    button: 'Save changes',
     run: async (values) => {
       await put(apiPath('users', name), { password: values.password, tags: values.tags });
       await users.again();
-      return `User ${name} is changed.`;
+      return `User ${name} updated.`;
     },
   });
 }
@@ -101,14 +104,14 @@ function change({ name, tags }: User, users: Looked<User>): void {
 function removeUser({ name }: User, users: Looked<User>): void {
   ask({
     title: `Delete user ${name}?`,
-    text: 'All connections of this user are closed, and programs can no longer log in with this name.',
+    text: 'All connections of this user will be closed, and clients will no longer be able to log in with this username.',
     name,
     button: 'Delete user',
     isDanger: true,
     run: async () => {
       await remove(apiPath('users', name));
       await users.again();
-      return `User ${name} is deleted.`;
+      return `User ${name} deleted.`;
     },
   });
 }
@@ -126,20 +129,20 @@ function permit(
   ] as const;
   ask({
     title: known === null ? 'Add permissions in a virtual host' : `Permissions of ${known.user} in ${known.vhost}`,
-    text: 'Regular expressions for the names of queues and exchanges. The pattern .* allows all names, an empty field allows none.',
+    text: 'Each permission is a regular expression that is matched against queue and exchange names. The pattern .* allows all names. An empty field allows none.',
     fields: [
       ...(known === null ? whom : []),
-      { name: 'configure', label: 'Declare and delete', value: known?.configure ?? '.*', optional: true },
-      { name: 'write', label: 'Publish', value: known?.write ?? '.*', optional: true },
-      { name: 'read', label: 'Consume', value: known?.read ?? '.*', optional: true },
+      { name: 'configure', label: 'Configure (declare and delete)', value: known?.configure ?? '.*', optional: true },
+      { name: 'write', label: 'Write (publish)', value: known?.write ?? '.*', optional: true },
+      { name: 'read', label: 'Read (consume)', value: known?.read ?? '.*', optional: true },
     ],
     button: 'Set permissions',
     run: async ({ user = known?.user ?? '', vhost = known?.vhost ?? '', configure, write, read }) => {
       const path = apiPath('permissions', vhost, user);
-      if (known === null) await checkAbsent(path, `A permission of ${user} in ${vhost}`);
+      if (known === null) await checkAbsent(path, `A permission entry for user ${user} in virtual host ${vhost}`);
       await put(path, { configure, write, read });
       await permissions.again();
-      return `The permissions of ${user} in ${vhost} are set.`;
+      return `Permissions set for user ${user} in virtual host ${vhost}.`;
     },
   });
 }
@@ -147,13 +150,13 @@ function permit(
 function forbid({ user, vhost }: Permission, permissions: Looked<Permission>): void {
   ask({
     title: `Remove the permissions of ${user} in ${vhost}?`,
-    text: 'Programs of this user can no longer connect to this virtual host.',
+    text: 'This user will no longer be able to connect to this virtual host.',
     button: 'Remove permissions',
     isDanger: true,
     run: async () => {
       await remove(apiPath('permissions', vhost, user));
       await permissions.again();
-      return `${user} has no permissions in ${vhost} any more.`;
+      return `Permissions removed for user ${user} in virtual host ${vhost}.`;
     },
   });
 }

@@ -14,7 +14,7 @@ const unset = 'chosen by the client';
 export function VhostList() {
   const vhosts = useLookup<Vhost>('api/vhosts');
   const mayChange = hasTag();
-  const why = mayChange ? undefined : 'Needs the tag administrator';
+  const why = mayChange ? undefined : 'Requires the administrator tag';
   const typeOf = ({ default_queue_type: type }: Vhost) => (type === undefined || type === 'undefined' ? unset : type);
   const columns = [
     {
@@ -29,7 +29,7 @@ export function VhostList() {
       kind: 'n',
       cell: (
         vhost: Vhost,
-      ) => html`<span class="tools end"><button class="btn small" disabled=${!mayChange} title=${why} onClick=${() => edit(vhost, vhosts)}>Change…</button>
+      ) => html`<span class="tools end"><button class="btn small" disabled=${!mayChange} title=${why} onClick=${() => edit(vhost, vhosts)}>Edit…</button>
         <button class="btn small" disabled=${!mayChange} title=${why} onClick=${() => removeVhost(vhost, vhosts)}>Delete…</button></span>`,
     },
   ];
@@ -45,24 +45,24 @@ async function reload(vhosts: Looked<Vhost>): Promise<void> {
 function edit(known: Vhost | null, vhosts: Looked<Vhost>): void {
   const type = known?.default_queue_type;
   ask({
-    title: known === null ? 'Add a virtual host' : `Change virtual host ${known.name}`,
+    title: known === null ? 'Add virtual host' : `Edit virtual host ${known.name}`,
     fields: [
       ...(known === null ? [{ name: 'name', label: 'Name' }] : []),
       { name: 'description', label: 'Description', value: known?.description ?? '', optional: true },
       {
         name: 'type',
-        label: 'Default type of new queues',
+        label: 'Default queue type',
         type: 'choice',
         choices: [unset, 'quorum', 'classic', 'stream'],
         value: type ?? unset,
       },
     ],
-    button: known === null ? 'Add virtual host' : 'Change virtual host',
+    button: known === null ? 'Add virtual host' : 'Save changes',
     run: async ({ name = known?.name ?? '', description, type: chosen }) => {
       if (known === null) await checkAbsent(apiPath('vhosts', name), `Virtual host ${name}`);
       await put(apiPath('vhosts', name), { description, default_queue_type: chosen === unset ? null : chosen });
       await reload(vhosts);
-      return `Virtual host ${name} is ${known === null ? 'added, and you may use it' : 'changed'}.`;
+      return `Virtual host ${name} ${known === null ? 'added. You have permission to use it' : 'updated'}.`;
     },
   });
 }
@@ -70,14 +70,14 @@ function edit(known: Vhost | null, vhosts: Looked<Vhost>): void {
 function removeVhost({ name }: Vhost, vhosts: Looked<Vhost>): void {
   ask({
     title: `Delete virtual host ${name}?`,
-    text: 'All its queues with their messages, its exchanges, permissions and policies are lost for good. Its clients are disconnected.',
+    text: 'All queues, messages, exchanges, permissions and policies in this virtual host will be permanently deleted. Its clients will be disconnected.',
     name,
     button: 'Delete virtual host',
     isDanger: true,
     run: async () => {
       await remove(apiPath('vhosts', name));
       await reload(vhosts);
-      return `Virtual host ${name} is deleted.`;
+      return `Virtual host ${name} deleted.`;
     },
   });
 }

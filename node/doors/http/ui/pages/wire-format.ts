@@ -45,14 +45,14 @@ export function createDecode(id: number, { format, texts }: RecordSchema): Decod
     return () => notDecoded(`schema ${id} (${name}) cannot be read: ${(error as Error).message}`);
   }
   return (bytes, size) => {
-    if (size > bytesMax) return notDecoded(`it has more than ${bytesMax / 1024} KiB`);
+    if (size > bytesMax) return notDecoded(`the data is larger than ${bytesMax / 1024} KiB`);
     try {
       const reader = new RecordReader(bytes.subarray(headBytes));
       const value = decoder(reader);
-      if (reader.at < reader.end) fail('bytes are left over');
+      if (reader.at < reader.end) fail('there are extra bytes after the value');
       return { json: writeJson(value), note: `${name}, schema ${id}` };
     } catch (error) {
-      return notDecoded(`by schema ${id} (${name}), ${(error as Error).message}`);
+      return notDecoded(`decoding with schema ${id} (${name}) failed: ${(error as Error).message}`);
     }
   };
 }

@@ -27,7 +27,7 @@ describe('figures', () => {
     [duration(3600), '1 h'],
     [duration(90_220), '1 d 1 h'],
     [short(250_000), '250 k'],
-    [counted(0, 'consumer'), 'no consumer'],
+    [counted(0, 'consumer'), '0 consumers'],
     [counted(1, 'consumer'), '1 consumer'],
     [counted(1200, 'message'), '1,200 messages'],
   ])('%s', (written, expected) => {
@@ -49,41 +49,56 @@ describe('the cause', () => {
 
   it.each<[string, object, Partial<Facts>, string | null]>([
     [
-      'Grows by 316 messages a second: its consumers are too slow',
+      'Growing by 316 messages per second: consumers are too slow',
       slow,
       { growth: 316, publishRate: 412, outRate: 96, prefetch: 300 },
       'held',
     ],
     [
-      'Grows by 316 messages a second: more messages arrive than its consumers take',
+      'Growing by 316 messages per second: messages arrive faster than they are consumed',
       slow,
       { growth: 316, outRate: 96, prefetch: 3000 },
       'ready',
     ],
     [
-      'Grows by 12 messages a second: all consumers have selectors',
+      'Growing by 12 messages per second: all consumers have selectors',
       { ...slow, messages_unacknowledged: 0, consumers: 1, consumer_details: [{ selector: 'a = 1' }] },
       { growth: 12, outRate: 0 },
       'ready',
     ],
-    ['Grows by 12 messages a second: its consumers acknowledge nothing', slow, { growth: 12, outRate: 0 }, 'held'],
-    ['Grows by 12 messages a second: it has no consumer', { ...slow, consumers: 0 }, { growth: 12 }, 'ready'],
-    ['Clients take 96 messages a second', { messages_ready: 1, consumers: 0 }, { growth: 0, outRate: 96 }, null],
-    ['1 message waits: there is no consumer', { messages_ready: 1, consumers: 0 }, { growth: 0 }, 'ready'],
     [
-      'Shrinks by 10 messages a second: empty in about 1 min 40 s',
+      'Growing by 12 messages per second: consumers are not acknowledging messages',
+      slow,
+      { growth: 12, outRate: 0 },
+      'held',
+    ],
+    [
+      'Growing by 12 messages per second: the queue has no consumers',
+      { ...slow, consumers: 0 },
+      { growth: 12 },
+      'ready',
+    ],
+    [
+      'Clients are fetching 96 messages per second',
+      { messages_ready: 1, consumers: 0 },
+      { growth: 0, outRate: 96 },
+      null,
+    ],
+    ['1 message waiting: the queue has no consumers', { messages_ready: 1, consumers: 0 }, { growth: 0 }, 'ready'],
+    [
+      'Shrinking by 10 messages per second: the queue will be empty in about 1 min 40 s',
       { ...slow, messages_ready: 1000 },
       { growth: -10 },
       null,
     ],
     [
-      'Empty: its consumers keep up',
+      'Consumers are keeping up: the queue is empty',
       { messages_ready: 0, messages_unacknowledged: 0, consumers: 2 },
       { growth: 0 },
       null,
     ],
     [
-      'Unavailable: n2 and n3 do not answer',
+      'Unavailable: n2 and n3 are unreachable',
       { ...slow, state: 'down', members: ['n1', 'n2', 'n3'], online: ['n1'] },
       {},
       'published',
@@ -94,7 +109,7 @@ describe('the cause', () => {
 
   it('includes the number of consumers that would keep up', () => {
     const { advice } = because(slow, { growth: 316, publishRate: 412, outRate: 96, prefetch: 300 });
-    expect(advice).toBe('About 13 consumers as fast as the present 3 would keep up.');
+    expect(advice).toBe('At the current rate per consumer, the queue needs about 13 consumers instead of 3.');
   });
 });
 
