@@ -46,6 +46,10 @@ export const reasonsMax = 32;
 /** The command that rebuilds this node's replica of a group. `http`: the node's HTTP address. */
 export const rebuildCommand = (group: string, http: string): string => `warren rebuild ${group} --http ${http}`;
 
+/** `node 2`, `nodes 2, 3`. */
+export const nodeList = (nodes: readonly (number | string)[]): string =>
+  `node${nodes.length === 1 ? '' : 's'} ${nodes.join(', ')}`;
+
 function lackOf({ name, repairing, catchingUp }: StatusView['groups'][number]): string | null {
   if (repairing === true) return `${name} is being rebuilt on this node`;
   return catchingUp === true ? `${name} is catching up on this node` : null;
@@ -63,22 +67,22 @@ export function healthOf(
   else if (phase !== 'running') reasons.push(`node is ${phase}`);
   else if (status === null || !status.ready) reasons.push('cluster is not ready');
   const warnings: string[] = [];
-  if (typeof status?.alarm === 'string') warnings.push(`publishers wait: ${status.alarm}`);
+  if (typeof status?.alarm === 'string') warnings.push(`publishers are blocked: ${status.alarm}`);
   if (status?.awaits !== undefined) warnings.push(status.awaits);
   for (const group of status?.groups ?? []) {
     const { name, halted, waitsFor, damagedOn = [] } = group;
     const lack = lackOf(group);
-    const elsewhere = damagedOn.length === 0 ? '' : `; damaged on node ${damagedOn.join(', ')} too`;
+    const elsewhere = damagedOn.length === 0 ? '' : `; also damaged on ${nodeList(damagedOn)}`;
     if (typeof halted === 'string' && typeof waitsFor === 'string')
-      reasons.push(`${name} is halted: ${halted}; its rebuild will start by itself, but ${waitsFor}${elsewhere}`);
+      reasons.push(`${name} is halted: ${halted}; the rebuild will start automatically, but ${waitsFor}${elsewhere}`);
     else if (typeof halted === 'string') {
-      const remedy = http === null ? '' : `; to rebuild it: ${rebuildCommand(name, http)}`;
+      const remedy = http === null ? '' : `; to rebuild it, run: ${rebuildCommand(name, http)}`;
       reasons.push(`${name} is halted: ${halted}${remedy}`);
     } else if (group.leader === 0) {
-      const damaged = damagedOn.length === 0 ? '' : `: its replicas on node ${damagedOn.join(', ')} are damaged`;
+      const damaged = damagedOn.length === 0 ? '' : `: it is damaged on ${nodeList(damagedOn)}`;
       reasons.push(`${name} has no leader${damaged}`);
     } else if (lack !== null) warnings.push(lack);
-    else if (damagedOn.length > 0) warnings.push(`${name} is damaged on node ${damagedOn.join(', ')}`);
+    else if (damagedOn.length > 0) warnings.push(`${name} is damaged on ${nodeList(damagedOn)}`);
   }
   return {
     status: reasons.length === 0 ? 'ok' : 'unavailable',
@@ -99,7 +103,7 @@ export function readinessOf(phase: Phase, status: StatusView | null, formingWith
     ...reasons,
     ...led.flatMap((group) => lackOf(group) ?? []),
     ...(status?.awaits === undefined ? [] : [status.awaits]),
-    ...(status?.drained === true ? ['this node is drained for its maintenance'] : []),
+    ...(status?.drained === true ? ['this node is drained for maintenance'] : []),
   ];
   return { status: all.length === 0 ? 'ok' : 'unavailable', reasons: all.slice(0, reasonsMax) };
 }

@@ -230,7 +230,7 @@ describe('monitoring tools', () => {
       severity: 'warning',
       kind: 'queue-without-consumers',
       object: { kind: 'queue', vhost: '/' },
-      text: expect.stringMatching(/^Queue left grows by [0-9]+ messages? a second: it has no consumers$/),
+      text: expect.stringMatching(/^Queue left is growing by [0-9]+ messages? per second: it has no consumers$/),
     });
   });
 

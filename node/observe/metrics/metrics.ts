@@ -37,14 +37,14 @@ export function renderMetrics(
   }
   out.counter(
     'warren_internal_errors_total',
-    'Unexpected errors that ended a request or connection, or paused background work. The log has each one.',
+    'Unexpected errors that aborted a request, closed a connection or paused background work. Each error is logged.',
     [[{}, measures.internalErrors]],
   );
   if (clients !== null) writeClients(out, clients);
   if (clients !== null)
     out.counter(
       'warren_broadcasts_dropped_total',
-      'Copies of messages for subscribers without a queue, such as clean MQTT sessions, that were dropped because the subscriber was too slow. Only transient messages (QoS 0) are dropped without disconnecting it.',
+      'Messages dropped because a subscriber without a queue, such as a clean MQTT session, was too slow. The subscriber is also disconnected, unless the message was transient (QoS 0).',
       [[{}, clients.tallies.broadcastsDropped]],
     );
   if (measures.statistics) {
@@ -66,7 +66,7 @@ function writeFindings(out: Exposition, statistics: NodeStatistics): void {
     kinds.set(`${kind} ${severity}`, [{ kind, severity }, (kinds.get(`${kind} ${severity}`)?.[1] ?? 0) + 1]);
   out.gauge(
     'warren_findings',
-    'Problems that this node has found, by kind and severity. GET /api/findings explains them.',
+    'Problems that this node has detected, by kind and severity. GET /api/findings returns the details.',
     [...kinds.values()],
   );
 }
@@ -74,7 +74,7 @@ function writeFindings(out: Exposition, statistics: NodeStatistics): void {
 function writeLags(out: Exposition, { groups }: NodeStatistics): void {
   out.gauge(
     'warren_consumer_group_lag',
-    'Records of a partition that a consumer group, or a named reader, has not read. The node that coordinates the group reports it.',
+    'Records in a partition that a consumer group or named reader has not read yet. Reported by the node that coordinates the group.',
     groups.series().map(({ lag, ...labels }): Sample => [labels, lag]),
   );
 }
@@ -105,11 +105,11 @@ function writeShovels(out: Exposition, bridges: readonly BridgeStatus[]): void {
   const { states, each } = samplesOf(bridges, shovelComponent);
   out.gauge(
     'warren_shovel_state',
-    'Always 1, for each shovel that this node runs. Its state is starting, running, paused, down or blocked.',
+    'Always 1, for each shovel that this node runs. The state label is starting, running, paused, down or blocked.',
     states,
   );
-  out.counter('warren_shovel_forwarded_total', 'Messages that a shovel has passed on.', each('delivered'));
-  out.counter('warren_shovel_dropped_total', 'Messages without a queue that a shovel has dropped.', each('dropped'));
+  out.counter('warren_shovel_forwarded_total', 'Messages that a shovel has forwarded.', each('delivered'));
+  out.counter('warren_shovel_dropped_total', 'Unroutable messages that a shovel has dropped.', each('dropped'));
   out.counter(
     'warren_shovel_skipped_total',
     'Records that retention removed before a shovel read them.',
@@ -121,13 +121,17 @@ function writeLinks(out: Exposition, bridges: readonly BridgeStatus[]): void {
   const { states, each } = samplesOf(bridges, linkComponent, 'link');
   out.gauge(
     'warren_federation_link_state',
-    'Always 1, for each link that this node runs. Its state is starting, running, paused, down or blocked.',
+    'Always 1, for each federation link that this node runs. The state label is starting, running, paused, down or blocked.',
     states,
   );
-  out.counter('warren_federation_link_forwarded_total', 'Messages that a link has passed on.', each('delivered'));
+  out.counter(
+    'warren_federation_link_forwarded_total',
+    'Messages that a federation link has forwarded.',
+    each('delivered'),
+  );
   out.counter(
     'warren_federation_link_dropped_total',
-    'Messages without a queue that a link has dropped.',
+    'Unroutable messages that a federation link has dropped.',
     each('dropped'),
   );
 }
@@ -136,40 +140,48 @@ function writePushes(out: Exposition, bridges: readonly BridgeStatus[]): void {
   const { states, each } = samplesOf(bridges, pushComponent);
   out.gauge(
     'warren_push_state',
-    'Always 1, for each push that this node runs. Its state is starting, running, paused, down or blocked.',
+    'Always 1, for each push that this node runs. The state label is starting, running, paused, down or blocked.',
     states,
   );
-  out.counter('warren_push_delivered_total', 'Messages that the target of a push has taken.', each('delivered'));
+  out.counter('warren_push_delivered_total', 'Messages that the target of a push has accepted.', each('delivered'));
   out.counter(
     'warren_push_failed_total',
-    'Tries of messages that have failed. An outage of the target does not count.',
+    'Failed delivery attempts of a push. Attempts made while the target is down are not counted.',
     each('failed'),
   );
-  out.counter('warren_push_skipped_total', 'Records that retention removed before their push.', each('skipped'));
+  out.counter(
+    'warren_push_skipped_total',
+    'Records that retention removed before a push delivered them.',
+    each('skipped'),
+  );
 }
 
 function writeProcess(out: Exposition, { version, nodeVersion, ...process }: ProcessMeasures): void {
   const { cpu, memory, eventLoop, collections } = process;
-  out.gauge('warren_build_info', 'Always 1. The labels have the versions of Warren and Node.js.', [
+  out.gauge('warren_build_info', 'Always 1. The labels contain the versions of Warren and Node.js.', [
     [{ version, node_version: nodeVersion }, 1],
   ]);
   out.gauge('warren_start_time_seconds', 'Start time of the process, in seconds since 1970.', [
     [{}, process.startedAt],
   ]);
   out.gauge('warren_uptime_seconds', 'Time since the process started.', [[{}, process.uptimeSeconds]]);
-  out.counter('warren_cpu_seconds_total', 'Processor time used by the process.', [
+  out.counter('warren_cpu_seconds_total', 'CPU time used by the process.', [
     [{ mode: 'user' }, cpu.user / 1e6],
     [{ mode: 'system' }, cpu.system / 1e6],
   ]);
-  out.gauge('warren_memory_bytes', 'Memory used by the process. external: buffers outside the JavaScript heap.', [
-    [{ kind: 'resident' }, memory.rss],
-    [{ kind: 'heap_used' }, memory.heapUsed],
-    [{ kind: 'heap_total' }, memory.heapTotal],
-    [{ kind: 'external' }, memory.external],
-  ]);
+  out.gauge(
+    'warren_memory_bytes',
+    'Memory used by the process, by kind. The kind external is for buffers outside the JavaScript heap.',
+    [
+      [{ kind: 'resident' }, memory.rss],
+      [{ kind: 'heap_used' }, memory.heapUsed],
+      [{ kind: 'heap_total' }, memory.heapTotal],
+      [{ kind: 'external' }, memory.external],
+    ],
+  );
   out.counter(
     'warren_event_loop_seconds_total',
-    'Time that the event loop worked (active) or waited for work (idle).',
+    'Time that the event loop spent working (active) or waiting for work (idle).',
     [
       [{ state: 'active' }, eventLoop.active / 1000],
       [{ state: 'idle' }, eventLoop.idle / 1000],
@@ -181,18 +193,18 @@ function writeProcess(out: Exposition, { version, nodeVersion, ...process }: Pro
   const own = process.longestDelay.ownMilliseconds;
   out.gauge(
     'warren_event_loop_delay_longest_own_seconds',
-    'Longest delay of the event loop in the last ten seconds, without the time that the process waited for a processor.',
+    'Longest delay of the event loop in the last ten seconds, excluding the time that the process spent waiting for a CPU.',
     own === null ? [] : [[{}, own / 1000]],
   );
   const ofKinds = [...collections];
   out.counter(
     'warren_gc_runs_total',
-    'Garbage collections.',
+    'Number of garbage collections.',
     ofKinds.map(([kind, { count }]) => [{ kind }, count]),
   );
   out.counter(
     'warren_gc_seconds_total',
-    'Time that garbage collections stopped all other work.',
+    'Time that the process was paused for garbage collection.',
     ofKinds.map(([kind, { milliseconds }]) => [{ kind }, milliseconds / 1000]),
   );
 }
@@ -206,14 +218,14 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
   ]);
   out.gauge(
     'warren_incarnation',
-    'Incarnation number of this node. It rises with each start, and each time the cluster fences the node.',
+    'Incarnation number of this node. The number increases each time the node starts or the cluster fences the node.',
     [[{}, incarnation]],
   );
   out.gauge('warren_ready', '1 if this node is ready to serve clients.', [[{}, flag(status.ready)]]);
   if (backedUpAt !== undefined)
     out.gauge(
       'warren_backup_last_timestamp_seconds',
-      'When the last complete backup of the cluster began. Absent before the first one.',
+      'Start time of the last complete backup of the cluster, in seconds since 1970. Absent until the first backup.',
       [[{}, backedUpAt / 1000]],
     );
   const peers = nodes.filter((other) => other.node !== node);
@@ -222,7 +234,7 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
     '1 if this node is connected to the peer.',
     peers.map((peer) => [{ peer: peer.node, name: peer.name }, flag(peer.up)]),
   );
-  out.gauge('warren_members', 'Nodes of the cluster: joining, full members, and leaving.', [
+  out.gauge('warren_members', 'Nodes in the cluster, by state: joining, member or leaving.', [
     ...['joining', 'member', 'leaving'].map(
       (state): Sample => [{ state }, nodes.filter((member) => member.state === state).length],
     ),
@@ -234,24 +246,26 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
   out.counter('warren_elections_won_total', 'Raft elections that this node won.', [[{}, elections.won]]);
   out.gauge(
     'warren_publishers_alarm',
-    '1 if publishers are paused because a disk in the cluster has little free space.',
+    '1 if publishers are blocked because a node in the cluster is low on disk space.',
     [[{}, flag(status.alarm !== null)]],
   );
   out.gauge(
     'warren_disk_room',
-    '1 for the current state of the data disk. low: publishers are paused. full: no message is stored.',
+    '1 for the current state of the data disk: ok, low (publishers are blocked) or full (no messages can be stored).',
     ['ok', 'low', 'full'].map((state) => [{ state }, flag(disk.room === state)]),
   );
   if (disk.free !== null)
-    out.gauge('warren_disk_free_bytes', 'Free space on the disk that holds the data folder.', [[{}, disk.free]]);
+    out.gauge('warren_disk_free_bytes', 'Free space on the disk that contains the data directory.', [[{}, disk.free]]);
   if (disk.total !== null)
-    out.gauge('warren_disk_total_bytes', 'Size of the disk that holds the data folder.', [[{}, disk.total]]);
+    out.gauge('warren_disk_total_bytes', 'Size of the disk that contains the data directory.', [[{}, disk.total]]);
 }
 
 function writeLog(out: Exposition, { status: { log }, writeTimes, confirmTimes, unapplied }: ClusterPart): void {
   out.gauge('warren_log_files', 'Number of log files.', [[{}, log.files]]);
   out.gauge('warren_log_bytes', 'Size of the log on disk.', [[{}, log.bytes]]);
-  out.gauge('warren_log_bound_bytes', 'Size below which compaction keeps the log.', [[{}, log.boundBytes]]);
+  out.gauge('warren_log_bound_bytes', 'Target maximum size of the log. Compaction keeps the log below this size.', [
+    [{}, log.boundBytes],
+  ]);
   out.gauge('warren_log_live_bytes', 'Live data in the compacted part of the log.', [[{}, log.liveBytes]]);
   out.gauge('warren_log_cached_bytes', 'Size of the log entries cached in memory.', [[{}, log.cachedBytes]]);
   out.gauge('warren_log_set_aside_files', 'Damaged log files that were set aside. Inspect and delete them.', [
@@ -261,17 +275,17 @@ function writeLog(out: Exposition, { status: { log }, writeTimes, confirmTimes, 
   out.counter('warren_log_rewritten_bytes_total', 'Bytes rewritten by compaction of the log.', [
     [{}, log.rewrittenBytes],
   ]);
-  out.counter('warren_log_scrubbed_bytes_total', 'Stored bytes of the log that were read again to find damage.', [
+  out.counter('warren_log_scrubbed_bytes_total', 'Bytes of the log that were reread to check for corruption.', [
     [{}, log.scrubbedBytes],
   ]);
   out.counter('warren_log_syncs_total', 'Syncs of the log to disk.', [[{}, log.syncs]]);
-  out.durations('warren_log_write_seconds', 'Time of a log write, including its sync to disk.', writeTimes);
+  out.durations('warren_log_write_seconds', 'Duration of a log write, including the sync to disk.', writeTimes);
   out.durations(
     'warren_confirm_seconds',
     'Time from a publish to its confirm, measured for the first publish of each batch.',
     confirmTimes,
   );
-  out.gauge('warren_unapplied_bytes', 'Size of the requests from clients of this node that are still pending.', [
+  out.gauge('warren_unapplied_bytes', 'Total size of the pending requests from clients of this node.', [
     [{}, unapplied.bytes],
   ]);
   out.gauge('warren_unapplied_oldest_seconds', 'Age of the oldest pending request from a client of this node.', [
@@ -290,7 +304,11 @@ function writeGroups(out: Exposition, { status: { node, groups } }: ClusterPart)
   each('warren_group_leader', '1 if this node leads the Raft group.', (group) =>
     flag(group.halted === null && group.leader === node && group.role === 'leader'),
   );
-  each('warren_group_leader_node', 'Number of the node that leads the Raft group. 0: unknown.', ({ leader }) => leader);
+  each(
+    'warren_group_leader_node',
+    'Node number of the leader of the Raft group. 0 means that the leader is unknown.',
+    ({ leader }) => leader,
+  );
   each('warren_group_term', 'Raft term of the replica on this node.', ({ term }) => term);
   each(
     'warren_group_commit_index',
@@ -308,15 +326,17 @@ function writeGroups(out: Exposition, { status: { node, groups } }: ClusterPart)
     'Index of the last log entry in the snapshot of this replica.',
     ({ snapshotIndex }) => snapshotIndex,
   );
-  each('warren_group_halted', '1 if the replica on this node is halted by a bug or damage.', ({ halted }) =>
-    flag(halted !== null),
+  each(
+    'warren_group_halted',
+    '1 if the replica on this node has stopped because of a bug or damaged data.',
+    ({ halted }) => flag(halted !== null),
   );
   each('warren_group_damaged', '1 if the replica on this node is damaged and not yet rebuilt.', ({ damaged }) =>
     flag(damaged),
   );
   out.gauge(
     'warren_group_lag_entries',
-    'Log entries that the peer still lacks. Only the leader of a group reports it.',
+    'Log entries by which the replica on the peer is behind the leader. Reported only by the leader of the Raft group.',
     groups.flatMap((group) =>
       group.lag
         .filter((replica) => replica.node !== node)
@@ -335,10 +355,10 @@ function writeQueues(out: Exposition, { queues }: ClusterPart): void {
     );
   each(
     'warren_queues',
-    'Queues in the group. volatile: the exclusive and non-durable queues of this node.',
+    'Queues in the Raft group. The group named volatile contains the exclusive and non-durable queues of this node.',
     (row) => row.queues,
   );
-  each('warren_messages_ready', 'Messages ready for delivery in the queues of the group.', ({ ready }) => ready);
+  each('warren_messages_ready', 'Messages ready for delivery in the queues of the Raft group.', ({ ready }) => ready);
   each(
     'warren_messages_unacknowledged',
     'Messages delivered to consumers and not yet acknowledged.',
@@ -350,9 +370,13 @@ function writeQueues(out: Exposition, { queues }: ClusterPart): void {
     'Dead letters and moved messages that have not reached their target queue yet.',
     ({ departing }) => departing,
   );
-  each('warren_messages_retained', 'Retained messages that the group keeps.', ({ lastValues }) => lastValues);
-  each('warren_messages_bytes', 'Size of the messages in the queues of the group.', ({ bytes }) => bytes);
-  each('warren_queue_consumers', 'Consumers of the queues of the group, on all nodes.', ({ consumers }) => consumers);
+  each('warren_messages_retained', 'Retained messages stored in the Raft group.', ({ lastValues }) => lastValues);
+  each('warren_messages_bytes', 'Size of the messages in the queues of the Raft group.', ({ bytes }) => bytes);
+  each(
+    'warren_queue_consumers',
+    'Consumers of the queues in the Raft group, on all nodes.',
+    ({ consumers }) => consumers,
+  );
 }
 
 function writeStreams(out: Exposition, { streams }: ClusterPart): void {
@@ -362,25 +386,25 @@ function writeStreams(out: Exposition, { streams }: ClusterPart): void {
       help,
       streams.map((row) => [{ group: row.group }, value(row)]),
     );
-  each('warren_streams', 'Streams in the group.', (row) => row.streams);
-  each('warren_stream_records', 'Records that the streams of the group keep.', ({ records }) => records);
-  each('warren_stream_bytes', 'Size of these records.', ({ bytes }) => bytes);
+  each('warren_streams', 'Streams in the Raft group.', (row) => row.streams);
+  each('warren_stream_records', 'Records stored in the streams of the Raft group.', ({ records }) => records);
+  each('warren_stream_bytes', 'Size of the records stored in the streams of the Raft group.', ({ bytes }) => bytes);
 }
 
 function writeBalances(out: Exposition, { balances }: ClusterPart): void {
   out.counter(
     'warren_messages_received_total',
-    'Messages that entered the queues or streams of the group. A message counts once for each queue.',
+    'Messages that entered the queues or streams of the Raft group. A message is counted once for each queue that it enters.',
     balances.map(({ group, received }) => [{ group }, received]),
   );
   out.gauge(
     'warren_messages_present',
-    'Received messages that have not been removed.',
+    'Messages that the queues or streams of the Raft group have received and not yet removed.',
     balances.map(({ group, present }) => [{ group }, present]),
   );
   out.counter(
     'warren_messages_removed_total',
-    'Messages that left the queues or streams of the group, by reason.',
+    'Messages that left the queues or streams of the Raft group, by reason.',
     balances.flatMap(({ group, removed }) =>
       removalReasons.map((reason): Sample => [{ group, reason }, removed[reason]]),
     ),
@@ -392,18 +416,18 @@ function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>
   const gauge = (name: string, help: string, value: number) => out.gauge(name, help, [[{}, value]]);
   const counter = (name: string, help: string, value: number) => out.counter(name, help, [[{}, value]]);
   gauge('warren_connections', 'Client connections to this node.', clients.connections);
-  gauge('warren_connections_held', 'Client connections to this node whose publishes are paused.', clients.held);
+  gauge('warren_connections_held', 'Client connections to this node that are blocked from publishing.', clients.held);
   gauge('warren_channels', 'Channels open on this node.', clients.channels);
   gauge('warren_consumers', 'Consumers connected to this node.', clients.consumers);
   counter('warren_connections_opened_total', 'Client connections that logged in.', counters.connectionsOpened);
   counter(
     'warren_connections_refused_total',
-    'Client connections refused because the node had reached its limit or was stopping.',
+    'Client connections rejected because the node had reached its limit or was stopping.',
     counters.connectionsRefused,
   );
   counter(
     'warren_logins_refused_total',
-    'Logins refused, for example because of a wrong password.',
+    'Logins rejected, for example because of a wrong password.',
     counters.loginsRefused,
   );
   counter('warren_received_bytes_total', 'Bytes received from clients.', counters.receivedBytes);
@@ -414,7 +438,7 @@ function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>
   counter('warren_publishes_total', 'Messages published by clients.', publishes);
   counter('warren_published_bytes_total', 'Size of the bodies of published messages.', total.publishedBytes);
   counter('warren_publishes_confirmed_total', 'Publishes confirmed to their publishers.', total.confirmed);
-  counter('warren_publishes_refused_total', 'Publishes answered with a nack.', total.refused);
+  counter('warren_publishes_refused_total', 'Publishes rejected with a nack.', total.refused);
   counter(
     'warren_publishes_returned_total',
     'Mandatory messages returned to their publishers because no queue matched.',
@@ -422,7 +446,7 @@ function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>
   );
   counter(
     'warren_publishes_unroutable_total',
-    'Published messages that no queue matched, returned or dropped.',
+    'Published messages that matched no queue and were returned or dropped.',
     total.unroutable,
   );
   const deliveries = tallies.deliveries();

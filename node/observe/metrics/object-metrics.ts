@@ -43,7 +43,7 @@ const queueFamilies: Readonly<Record<string, readonly Series<QueueRow>[]>> = {
     [
       'queue_messages',
       'gauge',
-      'All messages of the queue: ready, unacknowledged, delayed, and on their way to another queue.',
+      'All messages in the queue: ready, unacknowledged, delayed, and in transit to another queue.',
       ({ status }) => status.ready + status.unsettled + (status.delayed ?? 0) + (status.departing ?? 0),
     ],
   ],
@@ -68,7 +68,7 @@ const balanceFamilies: Readonly<Record<string, readonly Series<BalanceRow>[]>> =
     [
       'queue_messages_removed_total',
       'counter',
-      'Messages that left the queue, with the label reason. A reason appears with its first message.',
+      'Messages that left the queue, by reason. The series for a reason appears when the first message is removed for that reason.',
       (row) => row.removed ?? null,
     ],
   ],
@@ -91,7 +91,7 @@ const readerFamilies: Readonly<Record<string, readonly Series<StreamLag & { read
     [
       'stream_consumer_max_offset_lag',
       'gauge',
-      'Records that the slowest reader of the stream at this node has not acknowledged.',
+      'Records that the slowest reader of the stream on this node has not acknowledged.',
       ({ behind }) => behind,
     ],
   ],
@@ -109,18 +109,28 @@ const countFamilies: Readonly<Record<string, readonly Series<CountRow>[]>> = {
     [
       'queue_messages_delivered_ack_total',
       'counter',
-      'Messages delivered to consumers that acknowledge.',
+      'Messages delivered to consumers in manual acknowledgement mode.',
       countOf('deliver'),
     ],
     [
       'queue_messages_delivered_total',
       'counter',
-      'Messages delivered to consumers without acknowledgement.',
+      'Messages delivered to consumers in automatic acknowledgement mode.',
       countOf('deliver_no_ack'),
     ],
-    ['queue_get_ack_total', 'counter', 'Messages fetched with basic.get, to be acknowledged.', countOf('get')],
-    ['queue_get_total', 'counter', 'Messages fetched with basic.get, without acknowledgement.', countOf('get_no_ack')],
-    ['queue_get_empty_total', 'counter', 'Requests with basic.get that found the queue empty.', countOf('get_empty')],
+    [
+      'queue_get_ack_total',
+      'counter',
+      'Messages fetched with basic.get in manual acknowledgement mode.',
+      countOf('get'),
+    ],
+    [
+      'queue_get_total',
+      'counter',
+      'Messages fetched with basic.get in automatic acknowledgement mode.',
+      countOf('get_no_ack'),
+    ],
+    ['queue_get_empty_total', 'counter', 'Calls to basic.get that found the queue empty.', countOf('get_empty')],
     [
       'queue_messages_redelivered_total',
       'counter',

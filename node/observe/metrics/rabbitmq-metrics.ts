@@ -72,7 +72,7 @@ export function writeIdentity(
   const versions = { rabbitmq_version: version, prometheus_plugin_version: version, erlang_version: 'none' };
   out.gauge(
     'rabbitmq_build_info',
-    'Always 1. The labels have the RabbitMQ version that this node is compatible with.',
+    'Always 1. The labels contain the RabbitMQ version that this node is compatible with.',
     [[versions, 1]],
   );
 }
@@ -86,19 +86,23 @@ function writeNode(out: Exposition, uptimeSeconds: number, { resources }: NodeSt
   gauge('process_open_fds', 'Files and sockets that the process has open.', resources.fd_used);
   gauge('process_max_fds', 'Files and sockets that the process may have open.', resources.fd_total);
   gauge('process_open_tcp_sockets', 'Client connections and listening sockets of this node.', resources.sockets_used);
-  gauge('process_max_tcp_sockets', 'Client connections that this node accepts at most.', resources.sockets_total);
-  gauge('disk_space_available_bytes', 'Free space on the disk that holds the data folder.', resources.disk_free);
+  gauge(
+    'process_max_tcp_sockets',
+    'Maximum number of client connections that this node accepts.',
+    resources.sockets_total,
+  );
+  gauge('disk_space_available_bytes', 'Free space on the disk that contains the data directory.', resources.disk_free);
   gauge(
     'disk_space_available_limit_bytes',
-    'Free disk space below which publishers are paused.',
+    'Free disk space below which publishers are blocked.',
     resources.disk_free_limit,
   );
   gauge(
     'alarms_free_disk_space_watermark',
-    '1 if free disk space is below the limit, so publishers are paused.',
+    '1 if free disk space is below the limit, so publishers are blocked.',
     resources.disk_free_alarm ? 1 : 0,
   );
-  gauge('alarms_memory_used_watermark', 'Always 0: publishers are paused before memory runs out.', 0);
+  gauge('alarms_memory_used_watermark', 'Always 0: publishers are blocked before memory runs out.', 0);
   gauge('alarms_file_descriptor_limit', 'Always 0: the node limits connections before files and sockets run out.', 0);
 }
 
@@ -157,7 +161,7 @@ function writeChurn(out: Exposition, statistics: NodeStatistics): void {
   counter('connections_closed', 'Client connections that were closed after their login.', sumOf('connection_closed'));
   counter('channels_opened', 'Channels that were opened.', sumOf('channel_created'));
   counter('channels_closed', 'Channels that were closed.', sumOf('channel_closed'));
-  counter('queues_declared', 'Declarations of queues, new or not.', sumOf('queue_declared'));
+  counter('queues_declared', 'Queue declarations, including declarations of existing queues.', sumOf('queue_declared'));
   counter('queues_created', 'Queues that were created.', sumOf('queue_created'));
   counter('queues_deleted', 'Queues that were deleted.', sumOf('queue_deleted'));
 }
@@ -198,11 +202,15 @@ const publishCounters: readonly (readonly [name: string, help: string, value: (t
 
 const deliveryCounters: readonly (readonly [name: string, help: string, counts: readonly QueueCount[]])[] = [
   ['delivered', 'Messages delivered to clients, by consumers and basic.get.', deliveryNames],
-  ['delivered_consume_manual_ack', 'Messages delivered to consumers that acknowledge.', ['deliver']],
-  ['delivered_consume_auto_ack', 'Messages delivered to consumers without acknowledgement.', ['deliver_no_ack']],
-  ['delivered_get_manual_ack', 'Messages fetched with basic.get, to be acknowledged.', ['get']],
-  ['delivered_get_auto_ack', 'Messages fetched with basic.get, without acknowledgement.', ['get_no_ack']],
-  ['get_empty', 'Requests with basic.get that found the queue empty.', ['get_empty']],
+  ['delivered_consume_manual_ack', 'Messages delivered to consumers in manual acknowledgement mode.', ['deliver']],
+  [
+    'delivered_consume_auto_ack',
+    'Messages delivered to consumers in automatic acknowledgement mode.',
+    ['deliver_no_ack'],
+  ],
+  ['delivered_get_manual_ack', 'Messages fetched with basic.get in manual acknowledgement mode.', ['get']],
+  ['delivered_get_auto_ack', 'Messages fetched with basic.get in automatic acknowledgement mode.', ['get_no_ack']],
+  ['get_empty', 'Calls to basic.get that found the queue empty.', ['get_empty']],
   ['redelivered', 'Messages delivered again after an earlier delivery.', ['redeliver']],
   ['acknowledged', 'Messages acknowledged by clients.', ['ack']],
 ];
@@ -267,13 +275,13 @@ const channelCounters: readonly (readonly [name: string, help: string, sum: SumN
     'return_unroutable',
   ],
   ['messages_unroutable_dropped', 'Messages dropped because no queue matched.', 'drop_unroutable'],
-  ['messages_delivered_ack', 'Messages delivered to consumers that acknowledge.', 'deliver'],
-  ['messages_delivered', 'Messages delivered to consumers without acknowledgement.', 'deliver_no_ack'],
+  ['messages_delivered_ack', 'Messages delivered to consumers in manual acknowledgement mode.', 'deliver'],
+  ['messages_delivered', 'Messages delivered to consumers in automatic acknowledgement mode.', 'deliver_no_ack'],
   ['messages_redelivered', 'Messages delivered again after an earlier delivery.', 'redeliver'],
   ['messages_acked', 'Messages acknowledged by clients.', 'ack'],
-  ['get_ack', 'Messages fetched with basic.get, to be acknowledged.', 'get'],
-  ['get', 'Messages fetched with basic.get, without acknowledgement.', 'get_no_ack'],
-  ['get_empty', 'Requests with basic.get that found the queue empty.', 'get_empty'],
+  ['get_ack', 'Messages fetched with basic.get in manual acknowledgement mode.', 'get'],
+  ['get', 'Messages fetched with basic.get in automatic acknowledgement mode.', 'get_no_ack'],
+  ['get_empty', 'Calls to basic.get that found the queue empty.', 'get_empty'],
 ];
 
 function writeLogins(out: Exposition, { logins }: NodeStatistics): void {
@@ -283,9 +291,9 @@ function writeLogins(out: Exposition, { logins }: NodeStatistics): void {
       help,
       Object.entries(logins).map(([protocol, counts]) => [{ protocol }, value(counts)]),
     );
-  counter('', 'Login attempts, successful or refused.', ({ succeeded, failed }) => succeeded + failed);
+  counter('', 'Login attempts, successful or failed.', ({ succeeded, failed }) => succeeded + failed);
   counter('succeeded_', 'Logins that succeeded.', ({ succeeded }) => succeeded);
-  counter('failed_', 'Logins that were refused.', ({ failed }) => failed);
+  counter('failed_', 'Logins that failed.', ({ failed }) => failed);
 }
 
 /** One Raft group holds many queues: `queue` names the group. Older dashboards use the names with `log`. */

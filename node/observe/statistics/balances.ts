@@ -58,7 +58,7 @@ export async function askClusterBalance(cluster: Cluster, milliseconds: number):
 const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonly hint: string }>> = {
   expired: {
     cause: 'expired',
-    hint: 'raise the message TTL or add consumers, or configure a dead-letter exchange with a queue bound to it',
+    hint: 'raise the message TTL, add consumers, or configure a dead-letter exchange with a queue bound to it',
   },
   dropped_at_limit: {
     cause: 'dropped at the length limit',
@@ -66,11 +66,11 @@ const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonl
   },
   rejected: {
     cause: 'rejected by a consumer, a shovel or the delivery limit',
-    hint: 'configure a dead-letter exchange with a queue bound to it, to keep rejected messages. For a shovel, bind a queue to its target exchange',
+    hint: 'to keep rejected messages, configure a dead-letter exchange with a queue bound to it. If a shovel rejected them, bind a queue to its destination exchange',
   },
   deleted_with_queue: {
     cause: 'deleted with the queue',
-    hint: 'if nobody deleted the queue on purpose, declare it without auto-delete and x-expires',
+    hint: 'if the queue was not deleted on purpose, declare it without auto-delete and without x-expires',
   },
 };
 
@@ -98,16 +98,16 @@ const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
   kind: 'losses-not-listed',
   object: { kind: 'cluster', name: 'queues' },
   since: firstAt,
-  text: 'More queues destroyed unconsumed messages than are listed',
+  text: 'Additional queues destroyed unconsumed messages but are not listed here',
   cause: `each process lists only the ${lossesListedMax} queues with the most recent losses`,
-  hint: 'find the other queues with the metric family queue_balance_metrics',
+  hint: 'use the metric family queue_balance_metrics to find the other queues',
 });
 
 function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Metadata): string {
   if (reason === 'deleted_with_queue' && clientIdOf(name) !== null)
-    return 'an MQTT session ends with a clean start or when it expires: connect without a clean start, or raise the session expiry';
+    return 'an MQTT session is deleted when it expires or when its client connects with a clean start. Connect without a clean start, or raise the session expiry';
   if (reason === 'dropped_at_limit' && metadata.effectiveArguments(uid)?.['x-overflow'] === 'reject-publish')
-    return 'raise the length limit or add consumers. To make dead letters wait for this queue, give their source queues the dead-letter strategy at-least-once';
+    return 'raise the length limit or add consumers. To make dead letters wait until this queue has space, set the dead-letter strategy of their source queues to at-least-once';
   return lossTexts[reason]!.hint;
 }
 
@@ -123,8 +123,9 @@ function findingOfLoss(loss: QueueLoss, vhost: string, metadata: Metadata): Find
       object: { kind: 'cluster', name: 'exchanges', vhost },
       since: firstAt,
       text: `Delayed-message exchanges in virtual host ${vhost} dropped at least ${count(total, 'message')}`,
-      cause: 'the messages had no queue when they were due, because a binding, a queue or their exchange was missing',
-      hint: 'keep each exchange of type x-delayed-message and its bindings until its messages are due',
+      cause:
+        'the messages could not be routed when their delay ended, because the binding, the queue or the exchange did not exist',
+      hint: 'do not delete an x-delayed-message exchange or its bindings while it still has delayed messages',
     };
   return {
     severity: 'warning',

@@ -62,7 +62,7 @@ function findingOfObstacle({ vhost, component, name, state, since, reason, hint 
       kind: isLink ? 'federation-link-held-up' : 'shovel-held-up',
       object: { kind: isLink ? 'link' : 'shovel', name, vhost },
       since,
-      text: `${isLink ? 'The link of' : 'Shovel'} ${name} moves no messages`,
+      text: `${isLink ? 'The federation link for' : 'Shovel'} ${name} is not forwarding messages`,
       cause: reason!,
       hint: hint!,
     };
@@ -72,7 +72,7 @@ function findingOfObstacle({ vhost, component, name, state, since, reason, hint 
     kind: isDown ? 'push-target-down' : 'push-blocked',
     object: { kind: 'push', name, vhost },
     since,
-    text: `Push ${name} moves no messages: ${isDown ? 'its target takes none' : 'it is blocked'}`,
+    text: `Push ${name} is not delivering messages: ${isDown ? 'its target is not accepting them' : 'the push is blocked'}`,
     cause: reason!,
     hint: hint!,
   };
@@ -82,9 +82,9 @@ const findingOfFailures = ({ vhost, name, failedInRow, lastAnswer }: BridgeStatu
   severity: 'warning',
   kind: 'push-messages-fail',
   object: { kind: 'push', name, vhost },
-  text: `The last ${failedInRow} tries of push ${name} have all failed`,
-  cause: `the last result: ${lastAnswer!.text}`,
-  hint: 'see the log of the handler. Pause the push meanwhile, because failures can turn messages into dead letters',
+  text: `The last ${failedInRow} delivery attempts of push ${name} failed`,
+  cause: `the last result was: ${lastAnswer!.text}`,
+  hint: 'check the log of the HTTP endpoint. Pause the push until the problem is fixed, because messages that keep failing can be dead-lettered',
 });
 
 function findingOfSkipped({ vhost, component, name, skipped }: BridgeStatus): Condition {
@@ -93,9 +93,9 @@ function findingOfSkipped({ vhost, component, name, skipped }: BridgeStatus): Co
     severity: 'warning',
     kind: isPush ? 'push-records-skipped' : 'shovel-records-skipped',
     object: { kind: isPush ? 'push' : 'shovel', name, vhost },
-    text: `${isPush ? 'Push' : 'Shovel'} ${name} has missed ${count(skipped, 'record')}`,
-    cause: "the stream's retention removed them before their turn",
-    hint: `let the stream keep records longer${isPush ? ', or make the handler faster' : ''}`,
+    text: `${isPush ? 'Push' : 'Shovel'} ${name} skipped ${count(skipped, 'record')}`,
+    cause: "the stream's retention limits removed the records before they were sent",
+    hint: `increase the retention of the stream${isPush ? ', or make the HTTP endpoint faster' : ''}`,
   };
 }
 
@@ -105,18 +105,19 @@ export const findingOfLeftover = ({ vhost, name }: QueueRecord, { ready, waitsSi
   kind: 'shovel-queue-left-over',
   object: { kind: 'queue', name, vhost },
   since: waitsSince,
-  text: `Queue ${name} still has ${count(ready, 'message')} of a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
-  cause: 'its owner was deleted or got another source before it had passed them on',
-  hint: 'move or purge the messages; the empty queue is then deleted',
+  text: `Queue ${name} still has ${count(ready, 'message')} left over from a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
+  cause:
+    'the shovel or push that owned this queue was deleted, or its source was changed, before it had forwarded the messages',
+  hint: 'move or purge the messages. Warren then deletes the empty queue',
 });
 
 export const findingOfNoUpstream = ({ vhost, name }: Pick<PolicyRecord, 'vhost' | 'name'>): Condition => ({
   severity: 'warning',
   kind: 'federation-upstream-missing',
   object: { kind: 'policy', name, vhost },
-  text: `Policy ${name} federates nothing`,
-  cause: 'it names no upstream that its virtual host has',
-  hint: 'add the upstream, or correct the policy or its set',
+  text: `Policy ${name} enables federation but matches no upstream`,
+  cause: 'the policy does not refer to any upstream that exists in its virtual host',
+  hint: 'add the upstream, or correct the policy or its upstream set',
 });
 
 export const findingOfMissingSubscriber = (vhost: string, topic: string, queue: string): Condition => ({
@@ -125,7 +126,7 @@ export const findingOfMissingSubscriber = (vhost: string, topic: string, queue: 
   object: { kind: 'queue', name: queue, vhost },
   text: `Queue ${queue} is subscribed to the SNS topic ${topic}, but does not exist`,
   cause:
-    "the queue was deleted. Its messages go to the subscription's dead-letter queue, or are dropped if there is none",
+    "the queue was deleted. Messages for this queue are sent to the subscription's dead-letter queue, or dropped if the subscription has none",
   hint: 'create the queue again, or unsubscribe it',
 });
 
@@ -133,9 +134,9 @@ export const findingOfLinks = (clusterName: string, linksMax: number): Condition
   severity: 'warning',
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
-  text: `Policies ask for more than ${count(linksMax, 'link')} of federation, and the further ones do not run`,
-  cause: `each queue or exchange has a link to each of its upstreams, or a vhost uses more than ${searchesMax} sets and patterns of upstreams`,
-  hint: 'narrow the patterns of the policies, or raise bridges.links.max on every node',
+  text: `Policies require more than ${count(linksMax, 'federation link')}: links above this limit are not running`,
+  cause: `each federated queue or exchange needs one link per upstream. This finding also appears if a virtual host uses more than ${searchesMax} upstream sets and patterns`,
+  hint: 'narrow the policy patterns, or raise bridges.links.max on every node',
 });
 
 /** Returns the finding of a queue that only pushes or only shovels read; null: it does not grow. */
@@ -151,10 +152,10 @@ export function findingOfBridged(
     kind: areShovels ? 'queue-with-slow-shovels' : 'queue-with-slow-pushes',
     object: { kind: 'queue', name, vhost },
     since: growsSince,
-    text: `Queue ${name} grows by ${count(Math.max(1, Math.round(growth)), 'message')} a second: its ${bridges} do not keep up`,
-    cause: `${count(ready, 'message')} wait`,
+    text: `Queue ${name} is growing by ${count(Math.max(1, Math.round(growth)), 'message')} per second: its ${bridges} are not keeping up`,
+    cause: `the queue has ${count(ready, 'ready message')}`,
     hint: areShovels
-      ? '`warren shovels` shows whether they run; if so, raise their src-prefetch-count'
-      : '`warren pushes` shows whether they run; if so, raise their concurrency or rate, or make the handler faster',
+      ? 'check with `warren shovels` that the shovels are running. If they are, raise their src-prefetch-count'
+      : 'check with `warren pushes` that the pushes are running. If they are, raise their concurrency or rate, or make the HTTP endpoint faster',
   };
 }

@@ -3,6 +3,7 @@
 // State owned: since when each condition has held. Asks no other node, and names no queue, user or client: /health needs no login.
 
 import { type ClusterStatus, nodeOfProcess } from '../../../cluster/index.ts';
+import { nodeList } from '../health.ts';
 import type { Finding } from './counts.ts';
 import { count, keyOf } from './findings.ts';
 import { membersByNode } from './nodes.ts';
@@ -45,9 +46,9 @@ export function certificateConditions(name: string, ends: number | null, now: nu
       severity: isOver ? 'critical' : 'warning',
       kind: isForNodes ? 'peer-certificate-ends' : 'certificate-ends',
       object: { kind: 'node', name },
-      text: `The TLS certificate of ${name}${isForNodes ? ' for other nodes' : ''} ${isOver ? 'has expired' : 'expires soon'}`,
-      cause: `it is valid until ${new Date(ends).toISOString()}`,
-      hint: `replace the files of ${prefix}tls.certificate.file and ${prefix}tls.key.file; new connections use them without a restart`,
+      text: `The ${isForNodes ? 'inter-node ' : ''}TLS certificate of ${name} ${isOver ? 'has expired' : 'expires soon'}`,
+      cause: `the expiry date of the certificate is ${new Date(ends).toISOString()}`,
+      hint: `replace the files configured in ${prefix}tls.certificate.file and ${prefix}tls.key.file. New connections use the new files without a restart`,
     },
   ];
 }
@@ -61,9 +62,9 @@ function refusedCertificates({ nodes }: ClusterStatus): Condition[] {
       severity: 'warning',
       kind: 'peer-certificate-refused',
       object: { kind: 'node', name },
-      text: `Other nodes refuse the TLS certificate of ${name}`,
+      text: `Other nodes reject the TLS certificate of ${name}`,
       cause,
-      hint: `replace the files of peer.tls.certificate.file and peer.tls.key.file on ${name}, or those of peer.tls.ca.file and peer.tls.crl.file on the others; new connections use them without a restart`,
+      hint: `on ${name}, replace the files configured in peer.tls.certificate.file and peer.tls.key.file. Alternatively, update peer.tls.ca.file and peer.tls.crl.file on the other nodes. New connections use the new files without a restart`,
     };
   });
 }
@@ -75,16 +76,16 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
   const isUp = (number: number) => !down.some(({ node }) => node === number);
   const members = membersByNode(nodes);
   const nodesDown = [...members].filter(([, all]) => all.every(({ up }) => !up));
-  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `; start ${nodesDown.map(([node]) => node).join(', ')}. If their disks are lost for good, cluster.rescue saves what the others have`}`;
+  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, use cluster.rescue to recover the data on the remaining nodes`}`;
   const hasMajority = isFresh || down.length === 0;
   if (!hasMajority)
     found.push({
       severity: 'critical',
       kind: 'no-majority',
       object: cluster,
-      text: 'The cluster has no majority of its nodes: nothing can be declared, and publishes wait',
+      text: 'The cluster has lost its quorum: declarations fail and publishing is blocked',
       cause: `${causeOfLoss(down.length, nodesDown.length, members.size)} cannot be reached from ${name}`,
-      hint: `if the log of ${name} says that its folder is an old copy, let a new node replace it. Otherwise ${network}`,
+      hint: `if the log of ${name} says that its data directory is an old copy, replace ${name} with a new node. Otherwise, ${network}`,
     });
   const stuck = placements.filter(({ voters }) => voters.filter(isUp).length * 2 <= voters.length);
   if (stuck.length > 0)
@@ -92,8 +93,8 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       severity: 'critical',
       kind: 'shards-without-majority',
       object: cluster,
-      text: `${count(stuck.length, 'shard')} of ${placements.length} cannot take or give messages`,
-      cause: 'most of their replicas are on nodes that cannot be reached',
+      text: `${stuck.length} of ${count(placements.length, 'shard')} cannot accept or deliver messages`,
+      cause: 'the affected shards have no quorum, because too many of their replicas are on unreachable nodes',
       hint: network,
     });
   // A shard without a majority has no leader either. It is reported above, so do not report it twice.
@@ -105,9 +106,9 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       severity: 'critical',
       kind: 'no-leader',
       object: cluster,
-      text: `${leaderless.map((group) => group.name).join(', ')}: no leader, so requests wait`,
+      text: `Requests are blocked because there is no leader for ${leaderless.map((group) => group.name).join(', ')}`,
       cause: causeWithoutLeader(leaderless),
-      hint: 'an election takes a second or two; if this lasts, look for other findings and at the log of the nodes',
+      hint: 'a leader election takes one or two seconds. If the problem persists, check the other findings and the node logs',
     });
   const heldBy = (all: ClusterStatus['nodes']) =>
     placements.filter(({ voters }) => all.some(({ node }) => voters.includes(node))).length;
@@ -118,8 +119,8 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
         kind: 'process-down',
         object: { kind: 'node', name: node },
         text: `Process ${process.name} of node ${node} cannot be reached`,
-        cause: 'it has ended, or does not answer',
-        hint: `the node starts it again by itself; until then ${count(heldBy([process]), 'shard')} lack one replica. If it lasts, the log of ${node} says why`,
+        cause: 'the process has exited or is not responding',
+        hint: `the node restarts the process automatically. Until then, one replica is missing from ${count(heldBy([process]), 'shard')}. If the problem persists, check the log of ${node}`,
       });
   for (const [missing, all] of nodesDown) {
     const held = heldBy(all);
@@ -128,8 +129,8 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       kind: 'node-down',
       object: { kind: 'node', name: missing },
       text: `Node ${missing} cannot be reached`,
-      cause: 'its process has ended, its machine is off, or the network is cut',
-      hint: `if it does not run, start it again; until then ${count(held, 'shard')} lack one replica. If it is lost for good, or its log says that its folder is an old copy, let a new node replace it`,
+      cause: 'the Warren process has exited, the machine is down, or the network connection has failed',
+      hint: `start ${missing} if it is not running. Until it is back, one replica is missing from ${count(held, 'shard')}. If the node is permanently lost, or its log says that its data directory is an old copy, replace it with a new node`,
     });
   }
   return found;
@@ -137,7 +138,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
 
 /** Nodes may be there without some of their processes. */
 const causeOfLoss = (members: number, nodes: number, ofNodes: number): string =>
-  nodes > 0 ? `${count(nodes, 'node')} of ${ofNodes}` : `${members} processes of nodes`;
+  nodes > 0 ? `${nodes} of ${count(ofNodes, 'node')}` : `${members} node process${members === 1 ? '' : 'es'}`;
 
 /** Shards with fewer replicas than they should have. Those on nodes that are down count: such a node is a finding of its own. */
 function copyConditions({ clusterName, placements, nodes, replicasWanted }: ClusterStatus): Condition[] {
@@ -153,14 +154,14 @@ function copyConditions({ clusterName, placements, nodes, replicasWanted }: Clus
       object: { kind: 'cluster', name: clusterName },
       text:
         fewest === 1
-          ? `Messages of ${count(short.length, 'shard')} have a single copy: the loss of one disk loses them`
-          : `Messages of ${count(short.length, 'shard')} have ${fewest} copies instead of ${replicasWanted}`,
+          ? `Messages in ${count(short.length, 'shard')} have only one copy: a single disk failure would lose them`
+          : `Messages in ${count(short.length, 'shard')} have ${fewest} copies instead of ${replicasWanted}`,
       cause: isGrowing
-        ? 'nodes have joined or the replication was raised, and the shards get their further copies one after the other'
-        : `${count(members, 'node')} cannot hold ${replicasWanted} copies`,
+        ? 'nodes have joined or the replication factor was raised. Warren is adding replicas to one shard after another'
+        : `${replicasWanted} replicas require ${replicasWanted} nodes, but the cluster has only ${members}`,
       hint: isGrowing
-        ? 'keep all nodes running until it is done; `warren cluster status` shows the progress'
-        : 'add a node: `warren cluster join` prints the command that starts it',
+        ? 'keep all nodes running until the replicas have been added. `warren cluster status` shows the progress'
+        : 'add a node. `warren cluster join` prints the command that starts the new node',
     },
   ];
 }
@@ -174,9 +175,10 @@ function surplusConditions({ clusterName, placements, replication }: ClusterStat
       severity: 'warning',
       kind: 'too-many-replicas',
       object: { kind: 'cluster', name: clusterName },
-      text: `Messages of ${count(larger.length, 'shard')} still have more copies than ${replication}`,
-      cause: 'the replication was lowered, and a shard gives up copies only when those that stay are up and whole',
-      hint: 'keep all nodes running until it is done; `warren cluster replication` shows the progress',
+      text: `Messages in ${count(larger.length, 'shard')} still have more copies than the replication factor of ${replication}`,
+      cause:
+        'the replication factor was lowered. A shard removes its extra replicas only when the remaining replicas are reachable and complete',
+      hint: 'keep all nodes running until the extra replicas have been removed. `warren cluster replication` shows the progress',
     },
   ];
 }
@@ -197,7 +199,7 @@ export function toleranceConditions(status: ClusterStatus, failuresWanted: numbe
     {
       name: 'replication',
       value: replication,
-      remedy: `run \`warren cluster replication ${needed}\`, which takes more disk space and traffic`,
+      remedy: `run \`warren cluster replication ${needed}\`, which increases disk usage and network traffic`,
     },
     {
       name: 'metadata.voters.max',
@@ -210,9 +212,9 @@ export function toleranceConditions(status: ClusterStatus, failuresWanted: numbe
       severity: 'warning',
       kind: 'could-survive-more',
       object: { kind: 'cluster', name: clusterName },
-      text: `The cluster survives the loss of ${survived} of its ${members} nodes, and could survive that of ${possible}`,
+      text: `The cluster tolerates the failure of ${survived} of its ${members} nodes, but could be configured to tolerate ${possible}`,
       cause: obstacles.map(({ name, value }) => `${name} is ${value}`).join(', and '),
-      hint: `${obstacles.map(({ remedy }) => remedy).join('; ')}. If that is not worth it, set findings.failures.wanted to ${survived} on all nodes`,
+      hint: `${obstacles.map(({ remedy }) => remedy).join(', and ')}. To accept the current fault tolerance instead, set findings.failures.wanted to ${survived} on all nodes`,
     },
   ];
 }
@@ -225,9 +227,9 @@ function zoneConditions({ name, clusterName, nodes, zones }: ClusterStatus): Con
       severity: 'warning',
       kind: 'zone-waits',
       object: { kind: 'node', name },
-      text: `The zone of ${name} does not count yet`,
+      text: `The zone of ${name} is not used for replica placement yet`,
       cause: zones.waitsFor,
-      hint: 'upgrade the other nodes; then it counts without another restart',
+      hint: 'upgrade the other nodes. The zone then takes effect without another restart',
     });
   const members = nodes.filter(({ state }) => state === 'member');
   const names = new Set(members.flatMap(({ zone }) => (zone === '' ? [] : [zone])));
@@ -237,9 +239,9 @@ function zoneConditions({ name, clusterName, nodes, zones }: ClusterStatus): Con
       severity: 'warning',
       kind: 'node-without-zone',
       object: { kind: 'node', name: node.name },
-      text: `Node ${node.name} has no zone, and other nodes have one`,
-      cause: 'replicas are spread over zones once every node has one',
-      hint: 'set node.zone on it, and restart it',
+      text: `Node ${node.name} has no zone, but other nodes do`,
+      cause: 'replicas are spread across zones only when every node has a zone',
+      hint: `set node.zone on ${node.name} and restart the node`,
     });
   if (without.length > 0) return found;
   for (const { zone, groups, metadata } of zones.losses) {
@@ -248,7 +250,7 @@ function zoneConditions({ name, clusterName, nodes, zones }: ClusterStatus): Con
       severity: 'warning',
       kind: 'zone-not-spared',
       object: { kind: 'cluster', name: clusterName },
-      text: `The loss of zone ${zone} would stop ${stops}`,
+      text: `An outage of zone ${zone} would make ${stops} unavailable`,
       ...obstacleTo(zone, members, zones.low, names.size, metadata),
     });
   }
@@ -266,23 +268,27 @@ function obstacleTo(
   const others = members.filter((node) => node.zone !== zone);
   const list = (nodes: ClusterStatus['nodes']) => nodes.map(({ name }) => name).join(', ');
   if (zones < 3)
-    return { cause: 'there are only two zones, and one of them has most replicas', hint: 'add a node in a third zone' };
-  const progress = 'keep all nodes running until it is done; `warren cluster status` shows the progress';
+    return {
+      cause: 'there are only two zones, and one of them contains a majority of the replicas',
+      hint: 'add a node in a third zone',
+    };
+  const progress =
+    'keep all nodes running until the replicas have been moved. `warren cluster status` shows the progress';
   if (isMetadata && 2 * others.length > members.length)
-    return { cause: 'most nodes that vote on queues, users and members are in this zone', hint: progress };
+    return { cause: 'a majority of the nodes that vote on metadata changes are in this zone', hint: progress };
   if (isMetadata)
     return {
-      cause: `${count(members.length - others.length, 'node')} of ${members.length} are in this zone`,
-      hint: 'add nodes in other zones, or remove some in this one',
+      cause: `this zone contains ${members.length - others.length} of the ${members.length} nodes`,
+      hint: 'add nodes in other zones, or remove nodes from this zone',
     };
   const down = others.filter(({ up }) => !up);
   if (down.length > 0)
-    return { cause: `${list(down)} cannot be reached, and gets no replicas`, hint: `start ${list(down)}` };
+    return { cause: `replicas cannot be moved to unreachable nodes: ${list(down)}`, hint: `start ${list(down)}` };
   const full = others.filter(({ node }) => low.includes(node));
   if (full.length > 0)
     return {
-      cause: `${list(full)} gets no replicas, because its disk is low`,
-      hint: `free disk space on ${list(full)}, or add another node in its zone`,
+      cause: `replicas cannot be moved to nodes that are low on disk space: ${list(full)}`,
+      hint: `free disk space on ${list(full)}, or add another node in the same zone`,
     };
   return { cause: 'replicas are being moved to other zones', hint: progress };
 }
@@ -290,8 +296,8 @@ function obstacleTo(
 function causeWithoutLeader(groups: ClusterStatus['groups']): string {
   const damaged = [...new Set(groups.flatMap(({ damagedOn }) => damagedOn))].sort((a, b) => a - b);
   return damaged.length === 0
-    ? 'the leader has stopped or cannot be reached, and no other replica was elected yet'
-    : `replicas on node ${damaged.join(', ')} are damaged`;
+    ? 'the leader has stopped or cannot be reached, and no new leader has been elected yet'
+    : `replicas on ${nodeList(damaged)} are damaged`;
 }
 
 /** Findings of a node in rescue mode. They leave out that the other nodes are down, because that is intended. */
@@ -302,9 +308,9 @@ function rescueConditions({ name, groups, placements }: ClusterStatus): Conditio
       severity: 'critical',
       kind: 'node-rescue',
       object: { kind: 'node', name },
-      text: `Node ${name} goes on alone: what it holds has a single copy`,
-      cause: `it was started with cluster.rescue${missing === 0 ? '' : `; it has no replica of ${count(missing, 'shard')}`}`,
-      hint: 'copy its data to a new cluster with `warren backup` and `warren restore`',
+      text: `Node ${name} is running alone in rescue mode: its data is not replicated`,
+      cause: `the node was started with cluster.rescue${missing === 0 ? '' : `. It has no replica of ${count(missing, 'shard')}`}`,
+      hint: 'copy the data to a new cluster with `warren backup` and `warren restore`',
     },
   ];
 }
@@ -317,9 +323,9 @@ function drainConditions({ drained, name: process }: ClusterStatus): Condition[]
       severity: 'warning',
       kind: 'node-drained',
       object: { kind: 'node', name },
-      text: `Node ${name} is drained: the other nodes do its work`,
-      cause: 'an administrator prepares its maintenance',
-      hint: `stop it; or let it work again, by a restart or \`warren drain ${name} --end\``,
+      text: `Node ${name} is drained: the other nodes have taken over its work`,
+      cause: 'an administrator drained the node for maintenance',
+      hint: `stop the node for maintenance. To return it to service, restart it or run \`warren drain ${name} --end\``,
     },
   ];
 }
@@ -328,16 +334,16 @@ function leaveConditions({ blockedLeaves }: ClusterStatus): Condition[] {
   return blockedLeaves.map(({ name, shards, down, low }) => {
     const node = nodeOfProcess(name);
     const causes = [
-      ...down.map((other) => `${other} cannot be reached`),
-      ...low.map((other) => `the disk of ${other} is low`),
+      ...down.map((other) => `node ${other} cannot be reached`),
+      ...low.map((other) => `node ${other} is low on disk space`),
     ];
     return {
       severity: 'warning',
       kind: 'leave-waits',
       object: { kind: 'node', name: node },
-      text: `${name === node ? 'Node' : 'Process'} ${name} cannot leave the cluster yet: no other can take its replicas of ${count(shards, 'shard')}`,
-      cause: causes.length === 0 ? 'a node that is joining has to take them' : causes.join(', '),
-      hint: `start what cannot be reached, and make room on low disks; the rest happens by itself. Keep ${name} running until then`,
+      text: `${name === node ? 'Node' : 'Process'} ${name} cannot leave the cluster yet: its replicas of ${count(shards, 'shard')} cannot be moved to another node`,
+      cause: causes.length === 0 ? 'the replicas must move to a node that is still joining' : causes.join(', '),
+      hint: `start any unreachable nodes, and free up space on nodes that are low on disk space. The replicas then move automatically. Keep ${name} running until it has left`,
     };
   });
 }
@@ -345,7 +351,7 @@ function leaveConditions({ blockedLeaves }: ClusterStatus): Condition[] {
 /** Files that are still to be rewritten, after encryption was turned on or off. */
 function encryptionConditions({ encryption: { isOn, filesLeft }, name }: ClusterStatus): Condition[] {
   if (filesLeft === null || filesLeft === 0) return [];
-  const files = `${count(filesLeft, 'file')} with messages on ${name}`;
+  const files = `${count(filesLeft, 'message file')} on ${name}`;
   const verb = filesLeft === 1 ? 'is' : 'are';
   return [
     {
@@ -353,10 +359,10 @@ function encryptionConditions({ encryption: { isOn, filesLeft }, name }: Cluster
       kind: 'encryption-unfinished',
       object: { kind: 'node', name },
       text: `${files} ${verb} ${isOn ? 'not encrypted yet' : 'still encrypted'}`,
-      cause: `encryption was turned ${isOn ? 'on' : 'off'}, and the node rewrites older files in the background`,
+      cause: `encryption was turned ${isOn ? 'on' : 'off'}, and the node is rewriting older files in the background`,
       hint: isOn
-        ? 'keep the node running until none is left'
-        : 'keep encryption.old.key until none is left: without it the node cannot read them',
+        ? 'keep the node running until all files are encrypted'
+        : 'keep encryption.old.key set until all files are decrypted. The node cannot read the encrypted files without that key',
     },
   ];
 }
@@ -369,9 +375,9 @@ function diskConditions({ disk, name: process }: ClusterStatus): Condition[] {
       severity: 'critical',
       kind: 'disk-low',
       object: { kind: 'node', name },
-      text: `The disk of ${name} is ${disk.room}: publishers of the whole cluster wait`,
-      cause: `${disk.free ?? 'few'} bytes are free, ${Math.round(disk.lowBytes ?? 0)} are needed`,
-      hint: 'make room on the disk of the data folder, or let consumers empty the fullest queues',
+      text: `The disk of ${name} is ${disk.room === 'low' ? 'almost full' : disk.room}: publishers are blocked on all nodes`,
+      cause: `${disk.free ?? 'few'} bytes are free, but at least ${Math.round(disk.lowBytes ?? 0)} are required`,
+      hint: 'free up space on the disk that contains the data directory, or consume the messages in the largest queues',
     },
   ];
 }
@@ -390,7 +396,7 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         hint:
           waitsFor === null
             ? `run \`warren rebuild ${name}\` for node ${self}`
-            : `its rebuild will start by itself, but ${waitsFor}`,
+            : `the rebuild will start automatically, but ${waitsFor}`,
       });
     else if (repairing)
       found.push({
@@ -398,8 +404,8 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         kind: 'replica-rebuilding',
         object,
         text: `The replica of ${name} on ${self} is being rebuilt`,
-        cause: 'its data was damaged or lost',
-        hint: 'keep the other nodes running until it is done',
+        cause: 'the data of this replica was damaged or lost',
+        hint: 'keep the other nodes running until the rebuild is complete',
       });
     for (const { node, behind } of lag) {
       const other = nodes.find((one) => one.node === node);
@@ -409,9 +415,9 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         severity: 'warning',
         kind: 'replica-behind',
         object: { kind: 'shard', name, node: of },
-        text: `The replica of ${name} on ${of} is ${behind} entries behind`,
-        cause: `the disk or the network of ${of} is slower than that of the other nodes`,
-        hint: `look at the disk and the processor of ${of}`,
+        text: `The replica of ${name} on ${of} is ${behind} log entries behind the leader`,
+        cause: `node ${of} has a slower disk or network connection than the other nodes`,
+        hint: `check the disk and CPU load on ${of}`,
       });
     }
   }

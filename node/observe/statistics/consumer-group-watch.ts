@@ -99,21 +99,21 @@ export function findingOfGroup({ group, lag, pace, growsSince }: Course): Findin
     object:
       protocol !== 'kafka' ? { kind: 'queue', name: partitions[0]!.stream, vhost } : { kind: 'group', name, vhost },
     since: growsSince,
-    text: `${who} falls behind in ${where}, by ${count(growth, 'record')} a second`,
+    text: `${who} is falling behind on ${where} by ${count(growth, 'record')} per second`,
     cause:
       members === 0
-        ? `the group has no members, and has not read ${count(lag, 'record')}`
-        : `more records come than it reads; ${count(lag, 'record')} wait`,
+        ? `the group has no members, and its lag is ${count(lag, 'record')}`
+        : `records are written faster than they are read. The lag is ${count(lag, 'record')}`,
     hint:
       members === 0
-        ? `start its consumers; if nobody needs it any more: \`warren groups delete ${name}\``
+        ? `start the group's consumers. If the group is no longer needed, run \`warren groups delete ${name}\``
         : protocol === 'redis' || partitions.length > (members ?? 1)
-          ? 'make its consumers faster, or start more of them'
-          : 'make its consumers faster; more of them help only with more partitions',
+          ? 'make the consumers faster, or start more consumers'
+          : 'make the consumers faster. Adding consumers helps only if you also add partitions',
     ...(members !== 0 &&
       held > lag / 2 && {
-        cause: `an open transaction holds back ${count(held, 'record')}`,
-        hint: 'check its producer: `warren transactions` names it',
+        cause: `an open transaction is blocking ${count(held, 'record')}`,
+        hint: 'run `warren transactions` to find the producer of the transaction, then check that producer',
       }),
   };
 }

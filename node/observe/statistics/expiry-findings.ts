@@ -35,9 +35,9 @@ function findingOfExpiring({ vhost, name }: QueueRecord, expiring: ExpiringQueue
     kind: 'queue-expires-with-messages',
     object: { kind: 'queue', name, vhost },
     since: expiring.dueAt - warningOf(expiring),
-    text: `${what} expires soon, and will be deleted with ${count(expiring.messages, 'message')}`,
-    cause: `no client has used it, and it expires at ${new Date(expiring.dueAt).toISOString()}`,
-    hint: 'connect its client, or move the messages to another queue',
+    text: `${what} expires soon and will be deleted with ${count(expiring.messages, 'message')}`,
+    cause: `no client is using the ${clientId === null ? 'queue' : 'session'}, so it expires at ${new Date(expiring.dueAt).toISOString()}`,
+    hint: 'reconnect the client, or move the messages to another queue',
   };
 }
 
@@ -54,8 +54,8 @@ export function findingOfLargeSession(
     kind: 'mqtt-session-large',
     object: { kind: 'queue', name, vhost },
     since: waitsSince,
-    text: `${count(ready, 'message')} wait for the offline MQTT client ${clientId}`,
-    cause: 'its persistent session collects messages until the client reconnects or the session expires',
-    hint: 'reconnect the client, or delete the session. A policy with max-length or message-ttl for ^mqtt-subscription- limits all sessions',
+    text: `Offline MQTT client ${clientId} has ${count(ready, 'queued message')}`,
+    cause: 'a persistent session accumulates messages until the client reconnects or the session expires',
+    hint: 'reconnect the client, or delete the session. To limit all sessions, set max-length or message-ttl in a policy with the pattern ^mqtt-subscription-',
   };
 }

@@ -39,9 +39,9 @@ export const findingOfStuck = ({ vhost, name }: QueueRecord, { departing = 0, st
   kind: 'queue-with-stuck-dead-letters',
   object: { kind: 'queue', name, vhost },
   since: stuckSince,
-  text: `${count(departing, 'message')} from queue ${name} cannot reach the next queue`,
-  cause: 'the queue that they go to is full, or missing, or not bound yet; the cluster keeps them and tries again',
-  hint: `make room in that queue, or declare and bind it. To give them up, purge queue ${name}`,
+  text: `${count(departing, 'message')} from queue ${name} cannot be delivered to the target queue`,
+  cause: 'the target queue is full, does not exist, or is not bound yet. Warren keeps the messages and retries',
+  hint: `free up space in the target queue, or declare and bind it. To discard the messages, purge queue ${name}`,
 });
 
 /** Returns the problem of a queue; null: its consumers make progress. `clients`: counts of its clients on all nodes. */
@@ -52,7 +52,7 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
   const object = { kind: 'queue', name, vhost } as const;
   const isGrowing = growsSince > 0;
   if (!isGrowing && acknowledged > 0) return null;
-  const grows = `Queue ${name} grows by ${count(Math.max(1, Math.round(growth)), 'message')} a second`;
+  const grows = `Queue ${name} is growing by ${count(Math.max(1, Math.round(growth)), 'message')} per second`;
   const since = isGrowing ? growsSince : waitsSince;
   if (consumers === 0)
     return {
@@ -61,8 +61,8 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
       object,
       since,
       text: `${grows}: it has no consumers`,
-      cause: `${count(ready, 'message')} wait, and nobody consumes them`,
-      hint: 'start its consumers; if nobody needs the messages, delete the binding that brings them',
+      cause: `the queue has ${count(ready, 'ready message')}, and no client is consuming from it`,
+      hint: 'start a consumer. If the messages are not needed, delete the binding that routes them to this queue',
     };
   if (depth.hasOnlySelecting && (acknowledged > 0 || unacknowledged === 0))
     return {
@@ -70,9 +70,9 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
       kind: 'queue-with-unselected-messages',
       object,
       since,
-      text: `${isGrowing ? grows : `Queue ${name} keeps ${count(ready, 'message')}`}: all its consumers have selectors`,
-      cause: `a message that no selector takes stays in the queue; the consumers take ${rounded(acknowledged)} a second`,
-      hint: 'compare the selectors with the messages that wait; start a consumer for those, or give the queue a message-ttl',
+      text: `${isGrowing ? grows : `Queue ${name} has a backlog of ${count(ready, 'message')}`}: all its consumers have selectors`,
+      cause: `messages that match no selector remain in the queue. The consumers process ${count(rounded(acknowledged), 'message')} per second`,
+      hint: 'compare the selectors with the waiting messages. Start a consumer for the unmatched messages, or set message-ttl on the queue',
     };
   if (acknowledged === 0)
     return {
@@ -80,9 +80,9 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
       kind: 'queue-prefetch-used-up',
       object,
       since,
-      text: `Queue ${name} stands still: its consumers acknowledge nothing`,
-      cause: `${count(consumers, 'consumer')} hold ${count(unacknowledged, 'message')}, as many as their prefetch allows, and ${ready} wait`,
-      hint: 'look at what the consumers wait for; closing their connections returns the messages',
+      text: `Queue ${name} is stalled: its consumers are not acknowledging messages`,
+      cause: `the prefetch limit is reached, with ${count(unacknowledged, 'unacked message')} on ${count(consumers, 'consumer')}. The queue has ${count(ready, 'ready message')}`,
+      hint: 'find out why the consumers are stuck. Closing their connections requeues the unacked messages',
     };
   return {
     severity: 'warning',
@@ -90,8 +90,8 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
     object,
     since,
     text: `${grows}: its consumers are too slow`,
-    cause: `${rounded(rateOf('publish'))} messages a second come in, ${count(consumers, 'consumer')} take ${rounded(acknowledged)}`,
-    hint: `start more consumers, about ${consumersNeeded(rateOf('publish'), acknowledged, consumers)} in all, or make them faster`,
+    cause: `the queue receives ${count(rounded(rateOf('publish')), 'message')} per second, and its ${count(consumers, 'consumer')} can process only ${rounded(acknowledged)} per second`,
+    hint: `run about ${consumersNeeded(rateOf('publish'), acknowledged, consumers)} consumers in total, or make the consumers faster`,
   };
 }
 

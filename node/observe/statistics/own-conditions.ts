@@ -10,16 +10,16 @@ export function errorConditions(name: string, errors: ReadonlyMap<string, Intern
   if (recent.length === 0) return [];
   const causes = recent.map(
     ([part, { count: times, lastAt, lastKind }]) =>
-      `${count(times, 'error')} in ${part}, the last one at ${new Date(lastAt).toISOString()} (${lastKind})`,
+      `${count(times, 'error')} in ${part}, most recently at ${new Date(lastAt).toISOString()} (${lastKind})`,
   );
   return [
     {
       severity: 'warning',
       kind: 'internal-errors',
       object: { kind: 'node', name },
-      text: `Internal errors on ${name} have ended requests or connections, or paused background work`,
+      text: `Internal errors on ${name} have aborted requests, closed connections or paused background work`,
       cause: causes.join('; '),
-      hint: `search the log of ${name} for "internal error". Unless the machine is the cause, as with too many open files, report the entry as a bug`,
+      hint: `search the log of ${name} for "internal error". Report the log entry as a bug, unless it points to a system problem such as too many open files`,
     },
   ];
 }
@@ -32,9 +32,9 @@ export function fileConditions(name: string, settings: readonly string[]): Condi
       severity: 'warning',
       kind: 'files-refused',
       object: { kind: 'node', name },
-      text: `${name} cannot use the changed files of ${settings.join(', ')}, and keeps what it had`,
-      cause: 'a file is invalid, or cannot be read',
-      hint: `the log of ${name} names the problem; the node takes the files once they are right`,
+      text: `Node ${name} cannot load the changed files configured in ${settings.join(', ')}, and is still using the previous contents`,
+      cause: 'a file is invalid or cannot be read',
+      hint: `check the log of ${name} for the error. The node loads the files automatically once you have corrected them`,
     },
   ];
 }

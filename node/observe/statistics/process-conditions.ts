@@ -25,9 +25,9 @@ function tooMany({ node, others }: OwnProcesses): Condition[] {
           severity: 'warning',
           kind: 'process-surplus',
           object: { kind: 'node', name: node },
-          text: `Node ${node} has more processes than node.processes: ${name} cannot leave the cluster`,
+          text: `Node ${node} is running more processes than node.processes specifies: ${name} cannot leave the cluster`,
           cause: state.cannotLeave,
-          hint: `${name} goes on working, and tries again by itself`,
+          hint: `process ${name} keeps working and automatically tries again to leave`,
         },
   );
 }
@@ -39,18 +39,18 @@ function tooFew({ node, wanted, others, alone }: OwnProcesses): Condition[] {
   const isWaiting = alone !== null && others.length === 0;
   const absent = others.filter(({ state }) => state?.phase !== 'running');
   const causes = absent.map(({ name, state }) =>
-    state === null ? `${name} does not run` : `${name}: ${state.health.reasons.join('; ')}`,
+    state === null ? `process ${name} is not running` : `process ${name}: ${state.health.reasons.join('; ')}`,
   );
   return [
     {
       severity: 'warning',
       kind: isWaiting ? 'processes-wait' : 'processes-missing',
       object: { kind: 'node', name: node },
-      text: `Node ${node} works with ${serving} of ${wanted} processes`,
-      cause: isWaiting ? alone : causes.length > 0 ? causes.join(', ') : 'the others are being started',
+      text: `Node ${node} is running only ${serving} of ${wanted} processes`,
+      cause: isWaiting ? alone : causes.length > 0 ? causes.join(', ') : 'the other processes are starting',
       hint: isWaiting
-        ? 'upgrade the other nodes; then the further processes start by themselves'
-        : `the node starts them by itself; if this lasts, the log of ${node} says why`,
+        ? 'upgrade the other nodes. The remaining processes then start automatically'
+        : `the node starts the missing processes automatically. If the problem persists, check the log of ${node}`,
     },
   ];
 }

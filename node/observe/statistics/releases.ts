@@ -2,7 +2,6 @@
 
 import type { Figures } from './cluster-statistics.ts';
 import type { Finding } from './counts.ts';
-import { count } from './findings.ts';
 
 /** Nodes of this release do not report their release, or cannot answer questions at all. */
 const silentRelease = '0.1.0';
@@ -37,9 +36,9 @@ export function releaseFindings(
       kind: 'mixed-releases',
       object: { kind: 'cluster', name: clusterName },
       since: now - milliseconds,
-      text: `${count(older.length, 'node')} of ${releases.size} still on an older release of Warren`,
-      cause: `${older.map(([name, release]) => `${name} runs ${release}`).join(', ')}; the newest is ${newest}`,
-      hint: 'upgrade these nodes too: what is new begins once every node runs the newest release',
+      text: `An older Warren release is still running on ${older.length} of ${releases.size} nodes`,
+      cause: `${older.map(([name, release]) => `node ${name} runs ${release}`).join(', ')}. The newest release in the cluster is ${newest}`,
+      hint: 'upgrade the remaining nodes. New features become available when every node runs the newest release',
     },
   ];
 }

@@ -15,7 +15,7 @@ export function restoreConditions(
   const names = held.slice(0, namedMax).map(({ vhost, name }) => `'${name}' in vhost '${vhost}'`);
   const effects = [
     held.length > 0 &&
-      `these lack messages and reject publishers: ${names.join(', ')}${held.length > namedMax ? ' and more' : ''}`,
+      `these queues and streams are incomplete and reject publishes: ${names.join(', ')}${held.length > namedMax ? ' and more' : ''}`,
     isFull && 'shovels, pushes and federation are paused',
   ];
   return [
@@ -23,9 +23,9 @@ export function restoreConditions(
       severity: 'warning',
       kind: 'restore-unfinished',
       object: { kind: 'cluster', name: clusterName },
-      text: `A restore has not ended: ${effects.filter(Boolean).join('; ')}`,
-      cause: '`warren restore` is running, or was interrupted',
-      hint: `after an interruption run the same command again. To give it up, delete the unfinished queues and streams${isFull ? `, and the global parameter ${runningRestoreParameter}` : ''}`,
+      text: `A restore has not finished: ${effects.filter(Boolean).join('; ')}`,
+      cause: '`warren restore` is still running or was interrupted',
+      hint: `if the restore was interrupted, run the same command again. To abandon the restore, delete the unfinished queues and streams${isFull ? `, and the global parameter ${runningRestoreParameter}` : ''}`,
     },
   ];
 }

@@ -5,7 +5,7 @@
 import type { QueueRecord } from '../../../cluster/index.ts';
 import { queueCounts, type Sums } from '../../broker/tallies.ts';
 import type { Finding } from './counts.ts';
-import { rounded } from './findings.ts';
+import { count, rounded } from './findings.ts';
 
 /** Fewer redeliveries per second are ordinary retries. */
 const redeliveriesMin = 1;
@@ -56,9 +56,9 @@ export class Returning {
           kind: 'queue-messages-return',
           object: { kind: 'queue', name, vhost },
           since,
-          text: `Messages of queue ${name} come back again and again: ${rounded(redelivered)} redeliveries a second`,
-          cause: `its consumers return them, or end with them, and acknowledge ${taken === 0 ? 'none' : `${rounded(taken)} a second`}; a nack with requeue counts towards no delivery limit`,
-          hint: 'let consumers reject without requeue what they cannot process, so that it becomes a dead letter; or delay retries by a policy with delayed-retry-type=all and delayed-retry-min=1000',
+          text: `Queue ${name} is in a redelivery loop: it redelivers ${count(rounded(redelivered), 'message')} per second`,
+          cause: `consumers requeue the messages or disconnect before acknowledging them. They acknowledge ${taken === 0 ? 'no messages' : `${count(rounded(taken), 'message')} per second`}. A nack with requeue does not count toward the delivery limit`,
+          hint: 'if a consumer cannot process a message, reject the message without requeue so that it is dead-lettered. Alternatively, delay retries with a policy that sets delayed-retry-type=all and delayed-retry-min=1000',
         },
       ];
     });

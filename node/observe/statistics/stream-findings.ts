@@ -2,6 +2,7 @@
 
 import type { ClusterStatus, QueueRecord, StreamGap } from '../../../cluster/index.ts';
 import type { Condition } from './conditions.ts';
+import { count } from './findings.ts';
 
 /** Returns the finding of a node whose disk takes no more records of streams. `largest`: the stream with the most bytes there. */
 export function findingOfFullStreams(
@@ -14,9 +15,9 @@ export function findingOfFullStreams(
     severity: 'critical',
     kind: 'streams-refused',
     object: { kind: 'queue', name, vhost },
-    text: `Publishers to streams wait: stream ${name} fills the disk of ${self}`,
-    cause: `the stream holds ${streams.largest?.bytes ?? 0} bytes there, and ${disk.free ?? 'few'} are free`,
-    hint: `limit it with a policy that has max-length-bytes or max-age, or make room on the disk; queues still take messages`,
+    text: `Publishing to streams is blocked: stream ${name} is filling the disk of ${self}`,
+    cause: `the stream uses ${streams.largest?.bytes ?? 0} bytes on that disk, and ${disk.free ?? 'few'} bytes are free`,
+    hint: 'limit the stream with a policy that sets max-length-bytes or max-age, or free up disk space. Queues still accept messages',
   };
 }
 
@@ -28,9 +29,10 @@ export function findingOfProducers(stream: QueueRecord | undefined): Condition |
     severity: 'critical',
     kind: 'producers-refused',
     object: { kind: 'queue', name, vhost },
-    text: `New idempotent producers of Kafka wait: stream ${name} cannot remember more of them`,
-    cause: 'too many producers have written to it, and to the streams of its group, in the last 15 minutes',
-    hint: 'let programs keep their producer instead of making one for each record, or set enable.idempotence=false in them',
+    text: `New idempotent Kafka producers are blocked: stream ${name} cannot track any more producers`,
+    cause:
+      'too many producers have written to this stream and the other streams in its Raft group in the last 15 minutes',
+    hint: 'reuse producers instead of creating a producer for each record, or set enable.idempotence=false in the clients',
   };
 }
 
@@ -56,9 +58,9 @@ export function findingsOfGaps(
         severity: 'critical',
         kind: 'stream-records-lost',
         object,
-        text: `Stream ${name} has lost records ${listOf(lost)}`,
-        cause: 'no node has a sound copy of them',
-        hint: `its readers stop there. To skip the gap, let them read from offset ${lost[0]!.next} on (x-stream-offset)`,
+        text: `Stream ${name} has lost the records at offsets ${listOf(lost)}`,
+        cause: 'no node has an intact copy of these records',
+        hint: `readers stop when they reach the gap. To skip the gap, restart them at offset ${lost[0]!.next} (x-stream-offset)`,
       });
     if (missing.length > 0) {
       const numbers = new Set(missing.flatMap(({ mayHave }) => mayHave));
@@ -67,9 +69,9 @@ export function findingsOfGaps(
         severity: 'warning',
         kind: 'stream-records-missing',
         object,
-        text: `${self} lacks records ${listOf(missing)} of stream ${name}`,
-        cause: `of the nodes that may have them, ${others.join(', ')} cannot give them now`,
-        hint: `start ${others.join(', ')}. If a disk is lost for good, let a new node replace it: then readers hear what is lost`,
+        text: `Node ${self} is missing the records at offsets ${listOf(missing)} of stream ${name}`,
+        cause: `the records may exist on ${others.join(', ')}, but cannot be fetched from there at the moment`,
+        hint: `start ${others.join(', ')}. If the disk of a node is permanently lost, replace that node. Readers are then notified of any lost records`,
       });
     }
   }
@@ -81,5 +83,5 @@ function listOf(gaps: readonly StreamGap[]): string {
     .slice(0, listedMax)
     .map(({ first, next }) => (next - first === 1 ? `${first}` : `${first} to ${next - 1}`));
   const further = gaps.length - listed.length;
-  return `${listed.join(', ')}${further > 0 ? `, and ${further} more gaps` : ''}`;
+  return `${listed.join(', ')}${further > 0 ? `, and ${count(further, 'more gap')}` : ''}`;
 }

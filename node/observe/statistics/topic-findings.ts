@@ -4,6 +4,7 @@
 
 import { isStream, type MetadataView, type TopicState } from '../../../cluster/index.ts';
 import type { Condition } from './conditions.ts';
+import { count } from './findings.ts';
 
 /** Topics with a finding. The others follow once these are dealt with. */
 const listedMax = 20;
@@ -50,8 +51,8 @@ const notListed: Condition = {
   kind: 'topics-not-listed',
   object: { kind: 'cluster', name: 'topics' },
   text: `More than ${listedMax} topics have findings`,
-  cause: `only the first ${listedMax} are listed, and the others follow when those are dealt with`,
-  hint: 'see the retention of all topics with "warren topics"',
+  cause: `only the first ${listedMax} are topics are listed. The other topics appear as you resolve these findings`,
+  hint: 'run "warren topics" to see the retention of all topics',
 };
 
 const listed = (topics: readonly TopicState[], findingsOf: (topic: TopicState) => Condition | Condition[]) => [
@@ -77,13 +78,13 @@ function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
     severity: 'warning',
     kind: 'topic-gap',
     object: objectOf(topic),
-    text: `Topic ${name} lacks partition ${missing}, so Kafka's clients do not see ${hidden === 1 ? 'the one' : `the ${hidden}`} after it`,
+    text: `Topic ${name} is missing partition ${missing}, so Kafka clients cannot see ${count(hidden, 'higher-numbered partition')}`,
     cause: isUnbound
       ? `stream ${stream.name} is not bound as a partition`
-      : `its stream was deleted or never made; the next one is ${partitions[missing]!.stream.name}`,
+      : `the stream for this partition was deleted or never created. The next existing stream is ${partitions[missing]!.stream.name}`,
     hint: isUnbound
       ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
-      : `give the topic ${last + 1} partitions, which makes the missing ones empty, or delete it`,
+      : `set the partition count of the topic to ${last + 1}, which creates the missing partitions without records, or delete the topic`,
   };
 }
 
@@ -91,9 +92,10 @@ const driftOf = (topic: TopicState): Condition => ({
   severity: 'warning',
   kind: 'topic-settings-drifted',
   object: objectOf(topic),
-  text: `Topic ${topic.name} may remove records that its settings keep`,
-  cause: 'release 0.2 let the limits of its streams differ from its settings, and the upgrade is not finished',
-  hint: 'set the retention of the topic (warren topics change), also to the value that its settings have, or finish the upgrade: the longer limits then apply',
+  text: `Topic ${topic.name} may remove records earlier than its retention settings specify`,
+  cause:
+    'release 0.2 allowed the retention limits of the partition streams to differ from the topic settings, and the upgrade is not finished',
+  hint: 'set the retention of the topic with "warren topics change", even if the value stays the same. Alternatively, finish the upgrade, which applies the longer of the two limits',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
@@ -104,8 +106,8 @@ function adjustmentOf(topic: TopicState): Condition | null {
     severity: 'warning',
     kind: 'topic-settings-reconciled',
     object: objectOf(topic),
-    text: `Topic ${name} showed other limits than its streams had, and now keeps its records by the longer ones`,
-    cause: changed === '' ? 'its streams have taken its settings in the upgrade' : `the upgrade has set ${changed}`,
-    hint: `check its retention, and set a setting of the topic (warren topics change), also to the value that it has: that ends this finding`,
+    text: `Topic ${name} had retention settings that differed from the limits of its streams, and now uses the longer limits`,
+    cause: changed === '' ? 'the upgrade applied the topic settings to the streams' : `the upgrade set ${changed}`,
+    hint: 'check the retention of the topic. To clear this finding, set any topic setting with "warren topics change", even to its current value',
   };
 }

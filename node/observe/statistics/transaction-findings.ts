@@ -21,17 +21,17 @@ function findingOf({ vhost, state, since, transaction: { id, deadline } }: Unfin
       ...common,
       severity: 'warning',
       kind: 'transaction-not-ending',
-      text: `The transaction of ${id} is still ${state}, and its producer cannot begin another`,
-      cause: 'one of its partitions or consumer groups has not stored the outcome',
-      hint: 'start the nodes that are down, and see the findings about shards. The transaction then ends by itself',
+      text: `The transaction of producer ${id} is still ${state}, so the producer cannot begin a new transaction`,
+      cause: 'a partition or consumer group in the transaction has not stored the outcome yet',
+      hint: 'start any nodes that are down, and check the findings about shards. The transaction then completes automatically',
     };
   const left = count(Math.max(0, Math.ceil((deadline - now) / 1000)), 'second');
   return {
     ...common,
     severity: 'warning',
     kind: 'transaction-open',
-    text: `The transaction of ${id} stays open, and readers of committed records wait behind it`,
-    cause: `its producer has neither committed nor aborted; it times out in ${left}`,
-    hint: 'check its producer, or restart it. If it is gone for good, `warren transactions abort` discards the records of the transaction',
+    text: `The transaction of producer ${id} is still open and is blocking read_committed consumers`,
+    cause: `the producer has neither committed nor aborted. The transaction times out in ${left}`,
+    hint: 'check or restart the producer. If the producer will not return, run `warren transactions abort` to discard the records in the transaction',
   };
 }

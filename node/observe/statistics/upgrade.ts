@@ -43,15 +43,16 @@ export function upgradeConditions(clusterName: string, metadata: UpgradeView): C
       severity: 'warning',
       kind: 'upgrade-held',
       object: { kind: 'cluster', name: clusterName },
-      text: 'The upgrade is held: new features wait, and nodes can return to the earlier release',
+      text: 'The upgrade is on hold: new features are not enabled yet, and nodes can still be rolled back to the previous release',
       cause: endOf(hold),
-      hint: '`warren upgrade finish` ends the hold, and `warren upgrade hold --hours N` sets another time',
+      hint: 'run `warren upgrade finish` to end the hold, or `warren upgrade hold --hours N` to change its duration',
     },
   ];
 }
 
 function endOf({ hours, wait }: UpgradeHold): string {
-  if (hours === null) return `the hold has no end, because the global parameter ${holdParameter} has no valid hours`;
+  if (hours === null)
+    return `the hold does not expire, because the global parameter ${holdParameter} does not contain a valid number of hours`;
   if (wait !== null) return `the hold ends at ${new Date(wait.until).toISOString()}`;
   return `the hold ends once all nodes have run the new release for ${count(hours, 'hour')}`;
 }

@@ -106,44 +106,49 @@ describe('a node finds', () => {
   });
 
   it.each<[string, ClusterStatus, string, string]>([
-    ['two zones', zonedWith(['a', 'a', 'b']), 'The loss of zone a would stop 2 shards', 'add a node in a third zone'],
+    [
+      'two zones',
+      zonedWith(['a', 'a', 'b']),
+      'An outage of zone a would make 2 shards unavailable',
+      'add a node in a third zone',
+    ],
     [
       'a full disk in another zone',
       zonedWith(['a', 'a', 'b', 'c'], { low: [4] }),
-      'The loss of zone a would stop 2 shards',
-      'free disk space on n4, or add another node in its zone',
+      'An outage of zone a would make 2 shards unavailable',
+      'free disk space on n4, or add another node in the same zone',
     ],
     [
       'most voters of the metadata in one zone, though most nodes are in others',
       zonedWith(['a', 'a', 'a', 'b', 'c', 'b', 'c'], { losses: [{ zone: 'a', groups: [], metadata: true }] }),
-      'The loss of zone a would stop the whole cluster',
-      'keep all nodes running until it is done; `warren cluster status` shows the progress',
+      'An outage of zone a would make the whole cluster unavailable',
+      'keep all nodes running until the replicas have been moved. `warren cluster status` shows the progress',
     ],
     [
       'most nodes in one zone',
       zonedWith(['a', 'a', 'b', 'c'], { losses: [{ zone: 'a', groups: [], metadata: true }] }),
-      'The loss of zone a would stop the whole cluster',
-      'add nodes in other zones, or remove some in this one',
+      'An outage of zone a would make the whole cluster unavailable',
+      'add nodes in other zones, or remove nodes from this zone',
     ],
     [
       'a node without a zone',
       zonedWith(['a', 'b', '']),
-      'Node n3 has no zone, and other nodes have one',
-      'set node.zone on it, and restart it',
+      'Node n3 has no zone, but other nodes do',
+      'set node.zone on n3 and restart the node',
     ],
     [
       'a zone that came before the upgrade was complete',
       zonedWith(['', ''], { losses: [], waitsFor: 'not yet: n2' }),
-      'The zone of n1 does not count yet',
-      'upgrade the other nodes; then it counts without another restart',
+      'The zone of n1 is not used for replica placement yet',
+      'upgrade the other nodes. The zone then takes effect without another restart',
     ],
   ])('%s, and the way out', (_name, status, text, hint) => {
     expect(conditionsOf(status, true).filter(({ kind }) => kind.includes('zone'))).toMatchObject([{ text, hint }]);
   });
 
   it.each<[ClusterStatus['encryption'], string[]]>([
-    [{ isOn: true, filesLeft: 12 }, ['12 files with messages on n1 are not encrypted yet']],
-    [{ isOn: false, filesLeft: 1 }, ['1 file with messages on n1 is still encrypted']],
+    [{ isOn: true, filesLeft: 12 }, ['12 message files on n1 are not encrypted yet']],
+    [{ isOn: false, filesLeft: 1 }, ['1 message file on n1 is still encrypted']],
     [{ isOn: true, filesLeft: 0 }, []],
     [{ isOn: true, filesLeft: null }, []],
   ])('files that wait for encryption, or for its end: %o', (encryption, expected) => {
@@ -207,10 +212,12 @@ describe('a cluster that could survive more failures', () => {
 
   it('is told how many, and which value is in the way', () => {
     expect(found(named(5), 3)[0]).toMatch(
-      /1 of its 5 nodes.* of 2: replication is 3: run `warren cluster replication 5`/,
+      /1 of its 5 nodes.* tolerate 2: replication is 3: run `warren cluster replication 5`/,
     );
-    expect(found(named(9), 5)[0]).toMatch(/2 of its 9 nodes.* of 3: .*replication 7`.*findings.failures.wanted to 2/);
-    expect(found(named(6), 5, 4)[0]).toContain('of 2: metadata.voters.max is 4: set metadata.voters.max to 5');
+    expect(found(named(9), 5)[0]).toMatch(
+      /2 of its 9 nodes.* tolerate 3: .*replication 7`.*findings.failures.wanted to 2/,
+    );
+    expect(found(named(6), 5, 4)[0]).toContain('tolerate 2: metadata.voters.max is 4: set metadata.voters.max to 5');
   });
 
   it('has five nodes at least, and survives less than its operator wants', () => {

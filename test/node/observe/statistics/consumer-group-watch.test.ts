@@ -41,8 +41,8 @@ test('a group whose lag has grown for long is a finding, with the way out', asyn
   expect(findings).toMatchObject([
     {
       ...{ kind: 'group-falls-behind', object: { kind: 'group', name: 'slow', vhost: '/' } },
-      text: 'Consumer group slow falls behind in topic orders, by 10 records a second',
-      hint: 'make its consumers faster, or start more of them',
+      text: 'Consumer group slow is falling behind on topic orders by 10 records per second',
+      hint: 'make the consumers faster, or start more consumers',
     },
     { kind: 'group-without-members', hint: expect.stringContaining('warren groups delete dead') },
     { kind: 'group-falls-behind', object: { kind: 'queue', name: 'orders-0' } },
@@ -86,7 +86,7 @@ test('a group that waits behind an open transaction is not told to read faster',
     }),
   );
   expect(findings.map(({ cause }) => cause)).toEqual([
-    'an open transaction holds back 1000 records',
-    'more records come than it reads; 1000 records wait',
+    'an open transaction is blocking 1000 records',
+    'records are written faster than they are read. The lag is 1000 records',
   ]);
 });

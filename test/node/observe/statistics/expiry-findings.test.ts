@@ -26,12 +26,12 @@ it('names an offline session with messages in the last week of its 30 days', asy
   };
   expect([textsAfter(22 * day), textsAfter(24 * day)]).toEqual([
     [],
-    ['MQTT session meter expires soon, and will be deleted with 1 message'],
+    ['MQTT session meter expires soon and will be deleted with 1 message'],
   ]);
 });
 
 it.each([
-  ['mqtt-subscription-meterqos1', 1_000, 0, '1000 messages wait for the offline MQTT client meter'],
+  ['mqtt-subscription-meterqos1', 1_000, 0, 'Offline MQTT client meter has 1000 queued messages'],
   ['mqtt-subscription-meterqos1', 999, 0, undefined],
   ['mqtt-subscription-meterqos1', 1_000, 1, undefined],
   ['orders', 1_000, 0, undefined],

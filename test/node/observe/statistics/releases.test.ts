@@ -33,6 +33,10 @@ it('an upgrade is a finding once it has taken an hour, and names the nodes that 
   expect(releaseFindings('warren', figures(hour - 1, releases), 5 * hour)).toEqual([]);
   expect(releaseFindings('warren', figures(2 * hour, ['0.9.0', '0.9.0']), 5 * hour)).toEqual([]);
   expect(releaseFindings('warren', figures(2 * hour, releases), 5 * hour)).toMatchObject([
-    { since: 3 * hour, kind: 'mixed-releases', cause: 'n2 runs 0.9.0; the newest is 0.10.0' },
+    {
+      since: 3 * hour,
+      kind: 'mixed-releases',
+      cause: 'node n2 runs 0.9.0. The newest release in the cluster is 0.10.0',
+    },
   ]);
 });

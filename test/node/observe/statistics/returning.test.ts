@@ -30,7 +30,7 @@ describe('a queue whose messages come back', () => {
     const [finding] = found(1, {}, ...times(6, loop));
     expect(finding).toMatchObject({ kind: 'queue-messages-return', object: { name: 'orders', vhost: '/' } });
     expect(finding!.since).toBe(5_000);
-    expect(finding!.text).toBe('Messages of queue orders come back again and again: 140 redeliveries a second');
+    expect(finding!.text).toBe('Queue orders is in a redelivery loop: it redelivers 140 messages per second');
   });
 
   it('is none while most of them are taken in the end, retries are rare, or the loop is over', () => {

@@ -12,8 +12,8 @@ it('names the largest stream on a node whose disk takes no more records, and onl
   const refusing = { node: 2, name: 'n2', disk, streams: { refusedBy: [2], largest, gaps: [] } };
   expect(findingOfFullStreams(refusing, record)).toMatchObject({
     object: { kind: 'queue', vhost: 'team', name: 'events' },
-    text: 'Publishers to streams wait: stream events fills the disk of n2',
-    cause: 'the stream holds 90000 bytes there, and 1000 are free',
+    text: 'Publishing to streams is blocked: stream events is filling the disk of n2',
+    cause: 'the stream uses 90000 bytes on that disk, and 1000 bytes are free',
   });
   expect(findingOfFullStreams({ ...refusing, node: 1, name: 'n1' }, record)).toBeNull();
   expect(findingOfFullStreams(refusing, undefined), 'it was just deleted').toBeNull();
@@ -31,12 +31,12 @@ it('names lost records and the way past them, and the nodes that may have missin
     {
       severity: 'critical',
       object: { kind: 'queue', vhost: 'team', name: 'events' },
-      text: 'Stream events has lost records 0 to 9, 20',
-      hint: expect.stringContaining('read from offset 10 on'),
+      text: 'Stream events has lost the records at offsets 0 to 9, 20',
+      hint: expect.stringContaining('restart them at offset 10 ('),
     },
     {
       severity: 'warning',
-      text: 'n1 lacks records 30 to 39 of stream events',
+      text: 'Node n1 is missing the records at offsets 30 to 39 of stream events',
       hint: expect.stringContaining('start n3'),
     },
   ]);

@@ -37,7 +37,7 @@ it('are a finding that names their queue and the way out', () => {
     false,
   ]);
   expect(findingOfStuck({ vhost: '/', name: 'work' } as QueueRecord, depth)).toMatchObject({
-    text: '1500 messages from queue work cannot reach the next queue',
-    hint: expect.stringContaining('make room'),
+    text: '1500 messages from queue work cannot be delivered to the target queue',
+    hint: expect.stringContaining('free up space'),
   });
 });
