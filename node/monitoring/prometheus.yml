@@ -1,5 +1,5 @@
-# What Prometheus asks of a cluster, and how often. For other machines: their addresses instead of node1 to node3.
-# The nodes need `prometheus.port = 15692`. The HTTP port serves the series of single queues only to users with the tag `monitoring`.
+# Prometheus scrape configuration for a Warren cluster. Replace node1 to node3 with the addresses of your nodes.
+# Set `prometheus.port = 15692` on each node. The HTTP port serves per-queue series only to users with the `monitoring` tag.
 
 global:
   scrape_interval: 5s
@@ -11,10 +11,10 @@ scrape_configs:
   - job_name: warren
     static_configs:
       - targets: ["node1:15692", "node2:15692", "node3:15692"]
-    # "node1" is enough to know it by, unless several share a machine.
+    # Use the host name without the port as the instance label. Remove this rule if several nodes share a machine.
     relabel_configs:
       - { source_labels: [__address__], regex: "(.+):15692", target_label: instance }
-  # Series for each queue. Of 100,000 queues they are many: then ask for some, with vhost or queue among the params.
+  # Per-queue series. If you have very many queues, add vhost or queue to params to scrape only some of them.
   - job_name: warren-queues
     metrics_path: /metrics/detailed
     params: { family: [queue_coarse_metrics, queue_metrics, stream_consumer_metrics] }
