@@ -59,10 +59,12 @@ function findingsTable(findings: readonly (Condition | null)[]): string {
   const rows = [...new Set(found.map(({ kind }) => kind))].map((kind) => {
     const all = found.filter((finding) => finding.kind === kind);
     const severities = new Set(all.map(({ severity }) => severity));
-    return [`\`${kind}\``, [...severities].join(', '), all[0]!.text, all[0]!.hint];
+    return [`\`${kind}\``, [...severities].join(', '), all[0]!.text, sentenceOf(all[0]!.hint)];
   });
-  return tableOf(['kind', 'severity', 'example', 'what to do'], rows);
+  return tableOf(['Kind', 'Severity', 'Example', 'What to do'], rows);
 }
+
+const sentenceOf = (hint: string): string => `${hint.charAt(0).toUpperCase()}${hint.slice(1)}.`;
 
 /** Stands for a value of which the findings read only these fields. */
 const partly = <T>(fields: object): T => fields as T;

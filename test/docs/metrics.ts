@@ -13,11 +13,11 @@ export function metricsPage(): string {
   const compatible = metrics.filter(({ name }) => name.startsWith('rabbitmq_'));
   return pageWith('node/docs/reference/metrics.md', {
     warren: tableOf(
-      ['metric', 'type', 'labels', 'meaning'],
+      ['Metric', 'Type', 'Labels', 'Description'],
       own.map(({ name, type, labels, help }) => [`\`${name}\``, type, labels.join(', '), help]),
     ),
     detailed: tableOf(
-      ['metric', 'family', 'meaning'],
+      ['Metric', 'Family', 'Description'],
       Object.entries(seriesByFamily).flatMap(([family, series]) =>
         series.map(([name, , help]) => [`\`rabbitmq_detailed_${name}\``, `\`${family}\``, help]),
       ),
