@@ -35,7 +35,9 @@ test.each([1, 2] as const)(
       .toMatch(/shop\/\d +\d+ +open .* 10 min.* yes +1 +orders/);
     expect((await warren('transactions --topic other')).out).not.toContain(id);
     await expect.poll(() => read(`topics/%2F/${topic}`)).toMatchObject({ held_records: 2 });
-    await expect.poll(async () => (await warren('status')).out).toContain(`The transaction of ${id} stays open`);
+    await expect
+      .poll(async () => (await warren('status')).out)
+      .toContain(`The transaction of producer ${id} is still open`);
     await expect.poll(() => sumOf('warren_kafka_transactions{state="open"}')).toBe(1);
     await expect.poll(() => sumOf('warren_kafka_transaction_oldest_seconds')).toBeGreaterThan(0.1);
     await expect

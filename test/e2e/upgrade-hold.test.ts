@@ -223,7 +223,7 @@ describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release',
     await expectConfirms(history, 100);
     const held = { state: 'held', machine_version: version, hold: { hours: 2, until: expect.any(String) } };
     for (const node of cluster.nodes) await expect.poll(() => stateOf(node)).toMatchObject(held);
-    expect(await warren(first, 'status')).toContain('warning: The upgrade is held');
+    expect(await warren(first, 'status')).toContain('warning: The upgrade is on hold');
     if (release === '0.2')
       expect(await api(first, 'feature-flags/borrowed_producers/enable', 'PUT')).toContain('warren upgrade finish');
     expect(await api(first, 'global-parameters')).toContain('upgrade_hold_wait');

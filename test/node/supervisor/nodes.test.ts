@@ -103,8 +103,8 @@ it('says why a process cannot leave, and what to do', () => {
     {
       kind: 'leave-waits',
       object: { kind: 'node', name: 'n1' },
-      text: 'Process n1/2 cannot leave the cluster yet: no other can take its replicas of 3 shards',
-      cause: 'n1 cannot be reached, the disk of n4 is low',
+      text: 'Process n1/2 cannot leave the cluster yet: its replicas of 3 shards cannot be moved to another node',
+      cause: 'node n1 cannot be reached, node n4 is low on disk space',
     },
   ]);
 });
@@ -134,10 +134,10 @@ it('finds that a node has fewer processes than it should, and why', () => {
   const own = { node: 'n1', wanted: 2, others: [other(serving)], alone: null };
   expect(processConditions(own)).toEqual([]);
   expect(processConditions({ ...own, others: [], alone: 'not yet: n2' })).toMatchObject([
-    { kind: 'processes-wait', text: 'Node n1 works with 1 of 2 processes', cause: 'not yet: n2' },
+    { kind: 'processes-wait', text: 'Node n1 is running only 1 of 2 processes', cause: 'not yet: n2' },
   ]);
   expect(processConditions({ ...own, others: [other(null)] })).toMatchObject([
-    { kind: 'processes-missing', object: { kind: 'node', name: 'n1' }, cause: 'n1/2 does not run' },
+    { kind: 'processes-missing', object: { kind: 'node', name: 'n1' }, cause: 'process n1/2 is not running' },
   ]);
 });
 

@@ -54,11 +54,11 @@ describe('health', () => {
     expect(healthOf('running', { ready: true, groups, alarm: 'low on disk space: node 2' })).toEqual({
       status: 'unavailable',
       reasons: [
-        'shard-1 is halted: it is damaged: log/1.log; its rebuild will start by itself, but nobody leads; damaged on node 3 too',
-        'shard-2 has no leader: its replicas on node 2, 3 are damaged',
+        'shard-1 is halted: it is damaged: log/1.log; the rebuild will start automatically, but nobody leads; also damaged on node 3',
+        'shard-2 has no leader: it is damaged on nodes 2, 3',
       ],
       warnings: [
-        'publishers wait: low on disk space: node 2',
+        'publishers are blocked: low on disk space: node 2',
         'shard-3 is being rebuilt on this node',
         'shard-4 is damaged on node 2',
       ],
@@ -315,7 +315,7 @@ describe('the HTTP port', () => {
     const url = await start(() => halted);
     const command = `warren rebuild shard-3 --http ${url.slice('http://'.length)}`;
     const { reasons } = (await (await fetch(`${url}/health`)).json()) as { reasons: string[] };
-    expect(reasons).toEqual([`shard-3 is halted: state differs; to rebuild it: ${command}`]);
+    expect(reasons).toEqual([`shard-3 is halted: state differs; to rebuild it, run: ${command}`]);
     expect(await (await fetch(`${url}/cluster`)).json()).toEqual({
       ready: true,
       groups: [{ ...halted.groups[0], command }],
