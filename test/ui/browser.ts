@@ -4,34 +4,18 @@
 // fails the test in which it comes.
 
 import { once } from 'node:events';
-import { accessSync, constants, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { delimiter, join } from 'node:path';
-import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
+import { join } from 'node:path';
+import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished } from 'vitest';
 import { isMissing } from '../interop/programs.ts';
 import { root } from '../support/root.ts';
-
-const names = ['chromium', 'chromium-browser', 'google-chrome'];
-
-function findBrowser(): string {
-  const paths = (process.env.PATH ?? '').split(delimiter).flatMap((folder) => names.map((name) => join(folder, name)));
-  const found = paths.find((path) => {
-    try {
-      accessSync(path, constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
-  return found ?? names[0]!;
-}
-
-const program = findBrowser();
+import { chromiumPath, launchChromium } from './chromium.ts';
 
 /** True if there is no browser for the tests; for `describe.skipIf`. */
-export const hasNoBrowser = isMissing('Chromium', { command: program, args: ['--version'] });
+export const hasNoBrowser = isMissing('Chromium', { command: chromiumPath, args: ['--version'] });
 
 export interface Visit {
   readonly width?: number;
@@ -69,8 +53,7 @@ export function useBrowser(): () => Visitors {
   const contexts = new Set<BrowserContext>();
   const complaints: string[] = [];
   beforeAll(async () => {
-    const sandbox = process.getuid?.() === 0 ? ['--no-sandbox'] : [];
-    browser = await chromium.launch({ executablePath: program, args: sandbox });
+    browser = await launchChromium();
   });
   afterEach(async () => {
     for (const context of contexts) await context.close();

@@ -1,15 +1,10 @@
 // The page of a stream in a real browser: how far back it goes, who is behind, and its records from any offset on.
-//
-//   WARREN_SCREENSHOTS=1      also writes the manual's picture to node/docs/images/, after five minutes of traffic
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { type Channel, type ChannelModel, type ConsumeMessage, connect } from 'amqplib';
+import { type ChannelModel, connect } from 'amqplib';
 import { afterAll, describe, expect, it } from 'vitest';
 import { useCluster } from '../e2e/support.ts';
 import { hasNoBrowser, useBrowser } from './browser.ts';
-
-const trafficMilliseconds = 300_000;
 
 describe.skipIf(hasNoBrowser)('the page of a stream', () => {
   const cluster = useCluster();
@@ -71,34 +66,4 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
     await page.getByRole('main').getByRole('link', { name: 'Topics' }).click();
     await page.getByRole('table', { name: 'Topics' }).getByText('Stream', { exact: true }).waitFor();
   });
-
-  it.skipIf(process.env.WARREN_SCREENSHOTS === undefined)(
-    'warns of a reader that is too slow',
-    { timeout: 2 * trafficMilliseconds },
-    async () => {
-      const publisher = await client(1, 'shop');
-      await publisher.assertQueue('orders', { arguments: { 'x-queue-type': 'stream', 'x-max-age': '30D' } });
-      const page = await visitors().enter(`${cluster().nodes[0]!.http}/#/queues/%2F/orders`);
-      const readers: (readonly [channel: Channel, held: ConsumeMessage[]])[] = [];
-      for (const [node, name, prefetch] of [
-        [1, 'billing', 200],
-        [2, 'reports', 6],
-        [3, 'search', 200],
-      ] as const) {
-        const [channel, held] = [await client(node, name), [] as ConsumeMessage[]];
-        await channel.prefetch(prefetch);
-        const options = { consumerTag: `${name}-1`, arguments: { 'x-stream-offset': 'first' } };
-        await channel.consume('orders', (record) => void held.push(record!), options);
-        readers.push([channel, held]);
-      }
-      const begun = performance.now();
-      for (let order = 1_000; performance.now() - begun < trafficMilliseconds; await pause(100)) {
-        for (const last = order + 10; order < last; order++)
-          publisher.sendToQueue('orders', Buffer.from(JSON.stringify({ order, state: 'paid' })));
-        for (const [channel, held] of readers) for (const record of held.splice(0)) channel.ack(record);
-      }
-      await page.getByText(/^Reader reports is falling behind/).waitFor();
-      await page.screenshot({ path: fileURLToPath(new URL('../../node/docs/images/stream.png', import.meta.url)) });
-    },
-  );
 });

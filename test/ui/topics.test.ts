@@ -1,9 +1,5 @@
 // The pages of topics in a real browser, with clients of Kafka and AMQP: who reads, who is behind and at which record, and changes by their loss.
-//
-//   WARREN_SCREENSHOTS=1      also writes the manual's picture to node/docs/images/, after five minutes of traffic
 
-import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { connect } from 'amqplib';
 import { type ConsumerRunConfig, Kafka, logLevel, Partitioners, type Producer } from 'kafkajs';
 import type { Page } from 'playwright-core';
@@ -13,7 +9,6 @@ import { partitionOfKey } from '../../cluster/machine/metadata/partitioner.ts';
 import { useCluster } from '../e2e/support.ts';
 import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
-const trafficMilliseconds = 300_000;
 const kafkaPorts = await freePorts(3);
 
 describe.skipIf(hasNoBrowser)('the pages of topics', () => {
@@ -253,23 +248,4 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
       }
     }
   });
-
-  it.skipIf(process.env.WARREN_SCREENSHOTS === undefined)(
-    'name the group that is too slow',
-    { timeout: 2 * trafficMilliseconds },
-    async () => {
-      await makeTopic('orders', 6);
-      await joinGroup('shipping', 'orders', { eachMessage: async () => {} });
-      await joinGroup('reports', 'orders', { autoCommitInterval: 500, eachMessage: () => pause(15) });
-      const channel = await amqpChannel('search');
-      for (let partition = 0; partition < 6; partition++)
-        await channel.consume(`orders-${partition}`, (record) => channel.ack(record!));
-      const begun = performance.now();
-      for (let next = 1_000; performance.now() - begun < trafficMilliseconds; await pause(100))
-        await producer.send({ topic: 'orders', messages: Array.from({ length: 12 }, () => order(next++)) });
-      const page = await visitors().enter(at('#/topics/%2F/orders'));
-      await page.getByRole('heading', { name: /^reports is .* records behind$/ }).waitFor();
-      await page.screenshot({ path: fileURLToPath(new URL('../../node/docs/images/topic.png', import.meta.url)) });
-    },
-  );
 });

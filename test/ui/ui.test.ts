@@ -1,21 +1,13 @@
 // The web UI in a real browser, on a cluster of three nodes: signing in, why a queue grows, what cannot be undone, names that look like markup,
 // keys, and a node that dies.
-//
-//   WARREN_SCREENSHOTS=1      also writes the manual's pictures to node/docs/images/, after five minutes of traffic
 
-import { mkdirSync, readFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+import { readFileSync } from 'node:fs';
 import { type ChannelModel, connect } from 'amqplib';
-import type { Page } from 'playwright-core';
 import { afterEach, describe, expect, it } from 'vitest';
 import { useCluster } from '../e2e/support.ts';
 import { until } from '../interop/brokers.ts';
 import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
-const pictures = fileURLToPath(new URL('../../node/docs/images/', import.meta.url));
-const takesPictures = process.env.WARREN_SCREENSHOTS !== undefined;
-const trafficMilliseconds = takesPictures ? 300_000 : 0;
 const markup = '<img src=x onerror="alert(1)">';
 
 describe.skipIf(hasNoBrowser)('the web UI', () => {
@@ -50,11 +42,6 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
   };
   /** The replica that answers may be a moment behind the change. */
   const settles = (queue: string, count: number) => until(async () => (await depth(queue)) === count, 30_000);
-  const picture = async (page: Page, name: string) => {
-    if (!takesPictures) return;
-    mkdirSync(pictures, { recursive: true });
-    await page.screenshot({ path: `${pictures}${name}.png` });
-  };
 
   it('signs in to the page that was asked for, refuses a wrong password, holds on other nodes, and signs out', async () => {
     const page = await visitors().open(at('#/nodes'));
@@ -78,7 +65,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.getByLabel('Password').waitFor();
   });
 
-  it('says why a queue grows', { timeout: 180_000 + trafficMilliseconds }, async () => {
+  it('says why a queue grows', { timeout: 180_000 }, async () => {
     const publisher = await fill('to-ship', 200);
     const worker = await client(2, 'worker');
     let isGone = false;
@@ -96,11 +83,8 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     const page = await visitors().enter(at('#/queues/%2F/to-ship'));
     const cause = page.getByRole('heading', { name: /^Growing by \d+ messages per second: consumers are too slow$/ });
     await cause.waitFor({ timeout: 60_000 });
-    await pause(trafficMilliseconds);
-    await picture(page, 'queue');
     await page.goto(at('#/'));
     await page.getByText(/Queue to-ship is growing by \d+ messages per second/).waitFor({ timeout: 60_000 });
-    await picture(page, 'overview');
     await page.goto(at('#/queues'));
     await page.getByRole('row', { name: /to-ship.*Growing/ }).waitFor({ timeout: 60_000 });
     // The consumer goes, and what it held returns.
