@@ -15,7 +15,7 @@ function takes(route: DescribedRoute): string {
   const { inQuery, inBody } = route.path === '/' ? { inQuery: [], inBody: [] } : fieldsOf(route);
   const isList = 'page' in query;
   const explained = (name: string, about?: string, usual?: unknown) =>
-    `\`${name}\`${usual ? ` = ${usual}` : ''}${about === undefined ? '' : ` (${about})`}`;
+    `\`${name}\`${usual ? ` = ${usual}` : ''}${about === undefined ? '' : ` (${about.replace(/\.$/, '')})`}`;
   return [
     ...(isList ? ['[list](#lists-pages-and-columns)'] : []),
     ...Object.entries(names).map(([name, about]) => explained(`:${name}`, about)),

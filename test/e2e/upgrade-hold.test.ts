@@ -30,7 +30,7 @@ const allReleases = [
 const earlierReleases = isLong ? allReleases : allReleases.slice(-1);
 const startMillisecondsMax = 90_000;
 const keys = 7;
-/** Release 0.2 halts a replica with these words if a snapshot overtakes a read of its log. A restart ends that, as the upgrade page says. */
+/** Release 0.2 halts a replica with these words if a snapshot overtakes a read of its log. A restart ends that, as the changelog says. */
 const overtakenRead = 'were truncated while they were read';
 
 const topics = {
