@@ -55,6 +55,7 @@ function walk({ run, own, publish, route, headers }: Start, first: Select | null
       const { vhost, exchange = step.exchange, routingKey = step.routingKey } = onward;
       if (onward === own && exchange === publication.exchange && routingKey === publication.routingKey) return 'round';
       if (isCut || seen.size === stepsMax) continue;
+      // The changed properties are not known here, so all later selectors are assumed to match.
       const select = onward.changesProperties ? null : step.select;
       const id = JSON.stringify([vhost, exchange, routingKey, select === null]);
       queuesLeft--;

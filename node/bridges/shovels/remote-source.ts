@@ -39,7 +39,7 @@ type Wait = 'demand' | 'refresh' | 'rest' | 'place' | 'touch' | 'memory';
 
 /**
  * AMQP does not tell a stream from a queue. This argument is the default of every queue, and streams reject it, so a consumer that has it either reads
- * a queue or learns that the source is a stream.
+ * a queue or learns that the source is a stream. For a stream, the other broker logs that rejection each time the shovel starts.
  */
 const queueOnlyArgument = { 'x-priority': 0 };
 const streamRefusal = "invalid arg 'x-priority'";

@@ -214,6 +214,7 @@ export function locate(
       if (anchor.shard !== queue.shard) stranger ??= key;
     }
   }
+  // A new list joins the shard of the other queues in the command. An import of definitions does not preserve that placement.
   const shard = anchor?.shard ?? databaseShard(session);
   const isApart = shard !== databaseShard(session) && isInForce('entries', metadata.machineVersion);
   if (isApart) stranger ??= lock;

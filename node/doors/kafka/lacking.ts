@@ -21,6 +21,7 @@ const explained = {
 };
 
 export const lackingByKey: ReadonlyMap<number, Served> = new Map([
+  // Consumers never see a record that a new leader could lack, so they have no truncation to detect.
   refused(messages.offsetForLeaderEpoch, ({ topics }) => ({
     throttleTimeMs,
     topics: topics.map(({ topic, partitions }) => ({

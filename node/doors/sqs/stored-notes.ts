@@ -19,6 +19,7 @@ export interface QueueNotes {
   readonly changedAt: number;
 }
 
+/** Ignores invalid attributes, because clients of other protocols can write anything into the argument `x-sqs`. */
 export function readNotes(stored: unknown): QueueNotes {
   const { attributes, tags, createdAt, changedAt } = isObject(stored) ? stored : ({} as Partial<QueueNotes>);
   return {

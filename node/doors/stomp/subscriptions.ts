@@ -260,6 +260,7 @@ export class Subscriptions {
     const stored = this.#bindingsOf(name)
       .filter(({ pattern }) => patterns.includes(pattern))
       .map(({ arguments: given }) => given[SelectiveArgument.selector]);
+    // Concurrent creation or an import can leave two selectors. The subscription then receives the matches of both.
     if (stored.length === 0 || stored.includes(selector)) return;
     const text = `the durable subscription in queue '${name}' has a different selector: choose another id, or delete that queue first`;
     throw new BrokerError('resource-locked', text);

@@ -172,6 +172,7 @@ export class Link {
     // A receiver chooses when it settles. This node settles first.
     const receiverMode = isOutgoing ? request.value(Attach.settleMode + 1) : ubyte(0);
     const last = [null, null, deliveryCount, bytesMax, null, null, properties];
+    // The response repeats the link's addresses and filters, even if the frame then exceeds the client's max-frame-size.
     host.send('attach', this.name, uint(this.handle), !isOutgoing, mode, receiverMode, source, target, ...last);
   }
 

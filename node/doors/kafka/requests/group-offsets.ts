@@ -48,6 +48,7 @@ export async function commitOffsets(client: KafkaClient, request: Commit, transa
       else if (!Number.isSafeInteger(offset)) error = ErrorCode.offsetOutOfRange;
       else if (note.length > noteLengthMax) error = ErrorCode.offsetMetadataTooLarge;
       else if (problem === ErrorCode.none)
+        // Negative offsets, which kafkajs commits, and leader epochs are stored and returned unchanged.
         offsets.push(keepsDetails ? [place.uid, offset, note, epoch] : [place.uid, offset, note]);
       return { partitionIndex, errorCode: error };
     });
