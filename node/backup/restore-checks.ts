@@ -17,7 +17,7 @@ export interface CheckedJob extends StreamsJob {
 
 export const fullRestoreRuns = () =>
   new BackupProblem(
-    `a full restore into this cluster is unfinished and would restore these messages a second time: run that restore command again first. To abandon the full restore, ${givingUp}`,
+    `a full restore into this cluster is unfinished and would restore these messages again: run that restore command again first. To abandon the full restore, ${givingUp}`,
   );
 
 const notEmpty = (occupied: string) =>

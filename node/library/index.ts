@@ -11,40 +11,40 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
 export interface StartOptions {
-  /** How many nodes. Default: 1. */
+  /** The number of nodes. Default: 1. */
   readonly nodes?: 1 | 3 | 5 | undefined;
-  /** AMQP port of the first node, as for `warren start --port`. Default: 0, which takes free ports. */
+  /** AMQP port of the first node, as for `warren start --port`. Default: 0, which selects free ports. */
   readonly port?: number | undefined;
-  /** A folder for the nodes' data, which stays after the stop. Default: a temporary folder, removed at the stop. */
+  /** A directory for the nodes' data, which is kept when the cluster stops. Default: a temporary directory that `stop` deletes. */
   readonly dataFolder?: string | undefined;
-  /** Settings of all nodes, as `{ 'default.password': 'secret' }`. The caller's `WARREN_*` variables have no effect. */
+  /** Settings for all nodes, such as `{ 'default.password': 'secret' }`. The caller's `WARREN_*` variables have no effect. */
   readonly settings?: Readonly<Record<string, string | number>> | undefined;
-  /** Gets each line that `warren start` would print. */
+  /** Receives each line that `warren start` would print. */
   readonly log?: ((line: string) => void) | undefined;
-  /** Timeout of the start. Default: 60 000. */
+  /** The startup timeout. Default: 60 000. */
   readonly timeoutMilliseconds?: number | undefined;
 }
 
 export interface ClusterAddresses {
-  /** The first node for AMQP, with the first user's login and virtual host: `amqp://guest:guest@127.0.0.1:10100`. */
+  /** The first node's AMQP URL, with the first user's login and virtual host: `amqp://guest:guest@127.0.0.1:10100`. */
   readonly amqpUrl: string;
-  /** The first node for the HTTP API, the web UI and SQS: `http://127.0.0.1:20100`. */
+  /** The first node's URL for the HTTP API, the web UI and SQS: `http://127.0.0.1:20100`. */
   readonly httpUrl: string;
-  /** HOST:PORT of each node for Kafka's clients. */
+  /** Each node's HOST:PORT for Kafka clients. */
   readonly kafkaBrokers: string[];
   readonly nodes: readonly NodeAddresses[];
 }
 
 export interface NodeAddresses {
   readonly name: string;
-  /** The node's own folder. Its file `pid` has the id of the node's present process. */
+  /** The node's data directory. The file `pid` in it contains the node's current process ID. */
   readonly dataFolder: string;
   /** HOST:PORT of each open port, by its scheme: `amqp`, `http`, `kafka`, `mqtt`, `stomp`, `redis`, `amqps`. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 
 export interface Warren extends ClusterAddresses, AsyncDisposable {
-  /** Resolves when all nodes have ended and temporary data is removed. May be called repeatedly. */
+  /** Resolves when all nodes have exited and temporary data is removed. May be called repeatedly. */
   stop(): Promise<void>;
 }
 
@@ -59,8 +59,8 @@ const errorLinesMax = 30;
 const timerMillisecondsMax = 2 ** 31 - 1;
 
 /**
- * Starts a cluster on this machine, and resolves when every node serves clients. Rejects with the cause after all its processes have ended. A running
- * cluster does not keep the caller's process alive, and stops when that process ends.
+ * Starts a cluster on this machine, and resolves when every node serves clients. If startup fails, rejects after all processes have exited. A running
+ * cluster does not keep the caller's process alive, and stops when that process exits.
  */
 export async function startWarren(options: StartOptions = {}): Promise<Warren> {
   const { log, timeoutMilliseconds = 60_000, ...forLauncher } = options;

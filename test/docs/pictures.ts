@@ -22,7 +22,7 @@ const pages = {
 };
 
 async function openChannel(warren: Warren, node: number, name: string): Promise<ConfirmChannel> {
-  const connection = await connect(warren.nodes[node]!.addresses.amqp!, {
+  const connection = await connect(`amqp://${warren.nodes[node]!.addresses.amqp}`, {
     clientProperties: { connection_name: name },
   });
   return connection.createConfirmChannel();

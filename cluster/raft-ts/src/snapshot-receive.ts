@@ -75,7 +75,10 @@ export function installed<D>(core: Core<D>, snapshot: SnapshotMeta): void {
   const { staging, log } = core;
   invariant(staging?.last?.handed === true, 'a snapshot is installed only after its last chunk');
   invariant(staging.snapshot.index === snapshot.index, 'the snapshot that was received is installed');
-  invariant(core.entries.length === 0 && core.truncateFrom === null, 'the log stands still during an installation');
+  invariant(
+    core.entries.length === 0 && core.truncateFrom === null,
+    'the log does not change while a snapshot is installed',
+  );
   const { index, term, configuration } = snapshot;
   core.staging = null;
   if (log.termAt(index) === term) log.compactTo(index);

@@ -11,7 +11,7 @@ import type { Description, ReceivedMessage } from './received.ts';
 import type { Body, Published, PublishOptions, QueueOptions } from './types.ts';
 
 export interface ClientOptions {
-  /** The HTTP ports of the nodes, as `http://10.0.0.1:15672`. One is enough, but then the client depends on that node. */
+  /** The nodes' HTTP URLs, such as `http://10.0.0.1:15672`. List several nodes so that the client can fail over. */
   readonly urls: readonly string[];
   /** The user's name. Default: the one in `urls`, else `guest`. */
   readonly user?: string | undefined;
@@ -19,11 +19,11 @@ export interface ClientOptions {
   readonly password?: string | undefined;
   /** Default: `/`. */
   readonly vhost?: string | undefined;
-  /** Longest time for a request with all its repetitions. Default: 30 000. */
+  /** The timeout for a request, including all its retries. Default: 30 000. */
   readonly timeoutMilliseconds?: number | undefined;
-  /** Connections to each node, without those of consumers. Default: 16. */
+  /** The maximum number of connections per node, not counting consumers' connections. Default: 16. */
   readonly connections?: number | undefined;
-  /** For `https:`: the certificate of the authority that signed those of the nodes, if the system does not know it. */
+  /** For `https:`: the CA certificate that verifies the nodes, if the system does not already trust it. */
   readonly ca?: string | Buffer | undefined;
 }
 
@@ -67,7 +67,7 @@ export class WarrenClient {
     await this.#askJson(queue, '', declaration, { method: 'PUT', signal });
   }
 
-  /** Resolves when the message is on the disks of a majority. It is stored once, however often the request had to be sent. */
+  /** Resolves when the message is on the disks of a majority. Retries by the client do not create duplicates. */
   async publish(
     queue: string,
     body: Body,
@@ -84,7 +84,7 @@ export class WarrenClient {
     }
   }
 
-  /** Publishes many messages in one request. If one fails, rejects with an error whose `outcomes` tell of each. */
+  /** Publishes many messages in one request. If one fails, rejects with an error whose `outcomes` list the result for each message. */
   async publishAll(
     queue: string,
     messages: readonly ({ readonly body: Body } & PublishOptions)[],
@@ -103,7 +103,7 @@ export class WarrenClient {
     }
   }
 
-  /** Yields the messages of a queue. Settle each by `ack` or `nack`; the others return to the queue when the loop ends. */
+  /** Yields the messages of a queue. Call `ack` or `nack` on each; unacknowledged messages are requeued when the loop ends. */
   async *consume(queue: string, options: ConsumeOptions = {}): AsyncGenerator<ReceivedMessage, void, void> {
     if (this.#isClosed) throw closed();
     const consumer = new Consumer(this.#leasesOf(queue), options);
@@ -116,7 +116,7 @@ export class WarrenClient {
     }
   }
 
-  /** Ends all consumers, returns their messages, and waits for the answers to pending requests. */
+  /** Stops all consumers, requeues their messages, and waits for pending requests. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     await Promise.all([...this.#consumers].map((consumer) => consumer.end()));

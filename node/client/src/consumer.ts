@@ -6,9 +6,9 @@ import { WarrenError } from './errors.ts';
 import { type Description, type NackOptions, ReceivedMessage } from './received.ts';
 
 export interface ConsumeOptions {
-  /** Unsettled messages at a time. Default: 10. */
+  /** The maximum number of unacknowledged messages. Default: 10. */
   readonly prefetch?: number | undefined;
-  /** If this program dies, its messages return after this time. Default: 30 000. */
+  /** If this program crashes, its messages are requeued after this time. Default: 30 000. */
   readonly leaseMilliseconds?: number | undefined;
   /** Ends the loop without an error, once its body is done with the current message. */
   readonly signal?: AbortSignal | undefined;

@@ -14,16 +14,16 @@ const codes = {
 } as const;
 
 /**
- * `unavailable`: no node answered in time, or none could carry out the request. It may have taken effect all the same. `lease-lost`: another consumer has the
+ * `unavailable`: no node responded in time, or none could execute the request. The request may still have taken effect. `lease-lost`: another consumer has the
  * message, or may get it. `closed`: the client was closed. `unexpected`: the server has a bug, or is not Warren.
  */
 export type ErrorCode = (typeof codes)[keyof typeof codes] | 'closed' | 'unexpected';
 
 export class WarrenError extends Error {
   readonly code: ErrorCode;
-  /** The status of the answer; null: there was none. */
+  /** The response's HTTP status, or null if there was no response. */
   readonly status: number | null;
-  /** The answer's JSON; null: there was none. */
+  /** The response's JSON body, or null if there was none. */
   readonly answer: unknown;
   /** After a failed publish: the key to use when the program sends the message again, so that it is not stored twice. */
   idempotencyKey: string | null = null;

@@ -23,9 +23,9 @@ export interface Description {
 }
 
 export interface NackOptions {
-  /** The message returns after this time. Default: at once. */
+  /** The delay before the message is delivered again. Default: no delay. */
   readonly delayMilliseconds?: number | undefined;
-  /** False: the message does not return. It becomes a dead letter, if its queue has a place for these. */
+  /** If false, the message is dead-lettered, or discarded if its queue has no dead-letter exchange. */
   readonly requeue?: boolean | undefined;
 }
 
@@ -76,7 +76,7 @@ export class ReceivedMessage {
     return this.body.toString('utf8');
   }
 
-  /** Throws a `SyntaxError` if the body is no JSON. */
+  /** Throws a `SyntaxError` if the body is not valid JSON. */
   json<T = unknown>(): T {
     return JSON.parse(this.text());
   }
@@ -86,7 +86,7 @@ export class ReceivedMessage {
     return this.#settler.ack(this.handle);
   }
 
-  /** Returns the message to its queue, as a failed delivery. */
+  /** Requeues the message. This counts as a failed delivery. */
   nack(options: NackOptions = {}): Promise<void> {
     return this.#settler.nack(this.handle, options);
   }

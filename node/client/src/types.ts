@@ -1,11 +1,11 @@
 // Types of queues and messages, for programs.
 
 export interface QueueOptions {
-  /** The queue is replicated, and outlives its nodes' restarts. Default: true. */
+  /** The queue is replicated, and survives restarts. Default: true. */
   readonly durable?: boolean | undefined;
-  /** The queue is deleted after its last consumer. Default: false. */
+  /** The queue is deleted when its last consumer leaves. Default: false. */
   readonly autoDelete?: boolean | undefined;
-  /** The queue's arguments, as AMQP clients give them: `{ 'x-max-priority': 5 }`. */
+  /** The queue's arguments, in the same form as for AMQP clients: `{ 'x-max-priority': 5 }`. */
   readonly arguments?: Readonly<Record<string, unknown>> | undefined;
 }
 
@@ -18,12 +18,12 @@ export type Headers = Readonly<Record<string, unknown>>;
 export interface PublishOptions {
   /** The message is stored once, however often it is sent with this key within five minutes. Default: a new key for each call. */
   readonly idempotencyKey?: string | undefined;
-  /** The content type. Default: by the kind of the body. */
+  /** The content type. The default depends on the type of the body. */
   readonly contentType?: string | undefined;
   readonly headers?: Headers | undefined;
-  /** The priority, from 0 to 255: more urgent messages go first, where the queue has priorities. */
+  /** The priority, from 0 to 255: higher priorities are delivered first, if the queue supports priorities. */
   readonly priority?: number | undefined;
-  /** Messages of one group are processed in order, where the queue has ordered groups. */
+  /** Messages of one group are processed in order, if the queue has ordered groups. */
   readonly group?: string | undefined;
   /** The message is delivered after this time. */
   readonly delayMilliseconds?: number | undefined;

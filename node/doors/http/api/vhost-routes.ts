@@ -85,7 +85,7 @@ function refuseHidingDatabase(metadata: Pick<MetadataView, 'queues'>, name: stri
   const queue = /^[1-9]\d?$/.test(name) ? queueOfDatabase(metadata.queues(), null, Number(name)) : null;
   if (queue !== null)
     throw badRequest(
-      `vhost '${name}' was not created: it would hide the keys of Redis database ${name}, such as queue '${queue}'. Choose another name, or delete the queues of that database first`,
+      `vhost '${name}' was not created: it would hide the keys in Redis database ${name}, such as queue '${queue}'. Choose another name, or delete the queues of that database first`,
     );
 }
 
