@@ -33,13 +33,13 @@ async function startWorker(warren: Warren, node: number, name: string, queue: st
   const channel = await openChannel(warren, node, name);
   const received: ConsumeMessage[] = [];
   await channel.prefetch(5 * perTick);
-  await channel.consume(queue, (message) => void received.push(message!), { consumerTag: name });
+  await channel.consume(queue, (message) => void received.push(message!), { consumerTag: `${name}-main` });
   setInterval(() => {
     for (const message of received.splice(0, perTick)) channel.ack(message);
   }, tickMilliseconds);
 }
 
-/** Orders go to three queues and a stream. The shipping workers are too slow, so the UI has a finding to show. */
+/** Orders go to three queues and a stream. The shipping workers and one stream reader are too slow, so the UI has findings to show. */
 async function startOrders(warren: Warren): Promise<(order: object) => void> {
   const shop = await openChannel(warren, 0, 'shop');
   await shop.assertExchange('orders', 'fanout');
@@ -47,11 +47,11 @@ async function startOrders(warren: Warren): Promise<(order: object) => void> {
     await shop.assertQueue(queue, { arguments: { 'x-queue-type': 'quorum' } });
   await shop.assertQueue('order-history', { arguments: { 'x-queue-type': 'stream', 'x-max-age': '30D' } });
   for (const queue of ['shipping', 'invoices', 'emails', 'order-history']) await shop.bindQueue(queue, 'orders', '');
-  for (const node of [0, 1, 2]) await startWorker(warren, node, `shipping-${node + 1}`, 'shipping', 3);
+  for (const node of [0, 1, 2]) await startWorker(warren, node, `shipping-${node + 1}`, 'shipping', 2);
   await startWorker(warren, 1, 'invoices-1', 'invoices', 40);
   await startWorker(warren, 2, 'emails-1', 'emails', 40);
   await startWorker(warren, 1, 'search-indexer', 'order-history', 40);
-  await startWorker(warren, 2, 'analytics', 'order-history', 40);
+  await startWorker(warren, 2, 'analytics', 'order-history', 10);
   return (order) => shop.publish('orders', '', Buffer.from(JSON.stringify(order)), { contentType: 'application/json' });
 }
 
@@ -76,12 +76,14 @@ async function startPayments(warren: Warren): Promise<kafkajs.Producer> {
 async function runTraffic(warren: Warren): Promise<never> {
   const publishOrder = await startOrders(warren);
   const producer = await startPayments(warren);
+  const startedAt = performance.now();
   for (let tick = 0, next = 1_000; ; tick++) {
     const count = Math.round(13 + 3 * Math.sin(tick / 400) + Math.sin(tick / 70));
     const orders = Array.from({ length: count }, () => ({ order: next++, customer: `c${next % 97}` }));
     for (const order of orders) publishOrder(order);
     const messages = orders.map((order) => ({ key: order.customer, value: JSON.stringify(order) }));
-    await Promise.all([producer.send({ topic: 'payments', messages }), sleep(tickMilliseconds)]);
+    await producer.send({ topic: 'payments', messages });
+    await sleep(Math.max(0, startedAt + tick * tickMilliseconds - performance.now()));
   }
 }
 
