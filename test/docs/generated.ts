@@ -15,6 +15,7 @@ import { doors as allDoors } from '../../node/doors/index.ts';
 import { allowedText, formerNames, type KeySpec, owners } from '../../node/settings/index.ts';
 import { textBy } from '../../node/settings/spec.ts';
 import { root } from '../support/root.ts';
+import { examplePages } from './examples.ts';
 import { findingsPage } from './findings.ts';
 import { httpPage, whoText } from './http-page.ts';
 import { limitsPage } from './limits.ts';
@@ -31,6 +32,7 @@ export const generated: Readonly<Record<string, () => string>> = {
   'node/docs/reference/limits.md': limitsPage,
   'node/docs/reference/metrics.md': metricsPage,
   'node/docs/reference/findings.md': findingsPage,
+  ...examplePages,
   'node/compose.env': composeVariables,
 };
 
