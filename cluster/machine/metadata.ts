@@ -572,7 +572,7 @@ export class MetadataMachine implements Machine, MetadataView {
   #loadHead(head: MetadataHead): void {
     const { shards } = this.#options;
     if (head.shards !== shards)
-      throw new Error(`the snapshot has ${head.shards} shards, this node is set to ${shards}`);
+      throw new Error(`the snapshot has ${head.shards} shards, but this node is configured for ${shards}`);
     rulesOf(this.#options.versions, Math.max(head.version, head.machineVersion), 'the snapshot');
     this.#version = head.version;
     this.#setRules(head.version, 'the snapshot');

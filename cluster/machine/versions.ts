@@ -336,10 +336,10 @@ export function notYetInForce(novelty: Novelty, what: string, metadata: KnownNod
   const older = [...metadata.members()].filter(({ node, state }) => state !== 'gone' && isOlder(node));
   const names = older.map(({ name }) => name).join(', ');
   if (isUpgradeHeld(metadata)) {
-    const first = names === '' ? '' : `every node runs this release (not yet: ${names}) and `;
-    return `${what} is available once ${first}the hold of the upgrade has ended: "warren upgrade finish" ends it`;
+    const first = names === '' ? '' : `every node runs this release (not yet upgraded: ${names}) and `;
+    return `${what} is available once ${first}the upgrade is finished: run "warren upgrade finish"`;
   }
-  const missing = names === '' ? 'try again in a moment' : `not yet: ${names}`;
+  const missing = names === '' ? 'try again in a moment' : `not yet upgraded: ${names}`;
   return `${what} is available once every node runs this release (${missing})`;
 }
 
@@ -366,6 +366,8 @@ export function latestVersion({ shard, metadata }: MachineVersions): number {
 export function rulesOf<T>(versions: readonly T[], version: number, what: string): T {
   const rules = versions[version - 1];
   if (rules === undefined)
-    throw new Error(`${what} needs machine version ${version}, this node knows versions up to ${versions.length}`);
+    throw new Error(
+      `${what} needs machine version ${version}, but this node only supports versions up to ${versions.length}`,
+    );
   return rules;
 }

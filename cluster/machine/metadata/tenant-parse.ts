@@ -29,7 +29,7 @@ export const sweptMax = 256;
 /** Returns why the machine would refuse a command as malformed, or null. */
 export const tenantCommandProblem = (command: TenantCommand): string | null =>
   parseTenantCommand({ ...command }) === null
-    ? `a name is empty, a text longer than ${textBytesMax} bytes, a value longer than ${jsonBytesMax} bytes, or a list longer than ${tagsMax} items`
+    ? `a name is empty, a string is longer than ${textBytesMax} bytes, a value is longer than ${jsonBytesMax} bytes, or a list has more than ${tagsMax} items`
     : null;
 
 /** Parses a command about virtual hosts, users, policies or parameters. Null: the command is malformed, or about another subject. */

@@ -161,7 +161,7 @@ export class StreamMachine implements Machine {
     if (index <= this.#appliedIndex) throw new Error(`entry ${index} was applied before`);
     if (machineVersion > this.#knownVersion)
       throw new Error(
-        `an entry needs machine version ${machineVersion}, this node knows versions up to ${this.#knownVersion}`,
+        `an entry needs machine version ${machineVersion}, but this node only supports versions up to ${this.#knownVersion}`,
       );
     if (!this.#hasBalances && isInForce('balances', machineVersion)) this.#state.beginBalances();
     this.#version = Math.max(this.#version, machineVersion);
@@ -450,7 +450,7 @@ export class StreamMachine implements Machine {
     const [version, group, hash] = [reader.u32(), reader.u32(), reader.u32()];
     if (version > this.#knownVersion)
       throw new Error(
-        `the snapshot needs machine version ${version}, this node knows versions up to ${this.#knownVersion}`,
+        `the snapshot needs machine version ${version}, but this node only supports versions up to ${this.#knownVersion}`,
       );
     if (group !== this.group) throw new Error(`snapshot of group ${group} given to group ${this.group}`);
     const [appliedIndex, metadataVersion, now, malformed] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
