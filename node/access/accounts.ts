@@ -124,7 +124,7 @@ export class Accounts implements Logins {
       record === undefined
         ? 'there is no such user'
         : keys === null
-          ? 'the user has no keys for SCRAM: give a password anew, with --scram'
+          ? 'the user has no SCRAM credentials: set the password again with --scram'
           : 'wrong password';
     void this.#pause(this.#refusals.add(name, remoteAddress)).then(() => reply(refusedLogin(reason)));
   }
@@ -153,7 +153,7 @@ export class Accounts implements Logins {
     for (;;) {
       const record = this.#context.access().user(name);
       const checking = this.#check(name, password, remoteAddress, record);
-      if (checking === null) return { ok: false, error: tooMany(`different passwords of user '${name}'`) };
+      if (checking === null) return { ok: false, error: tooMany(`different passwords for user '${name}'`) };
       const isRight = await checking;
       const now = this.#context.access().user(name);
       // The password was changed during the comparison, so compare again.
@@ -200,6 +200,6 @@ export class Accounts implements Logins {
   }
 }
 
-const noUsers = refusedLogin('only holders of a token may log in (auth.backends)');
+const noUsers = refusedLogin('only token logins are allowed (auth.backends)');
 const tooMany = (what: string) =>
-  new BrokerError('too-many-requests', `too many ${what} wait to be checked: try again later`, 'connection');
+  new BrokerError('too-many-requests', `too many ${what} are waiting to be checked: try again later`, 'connection');

@@ -52,7 +52,7 @@ const repeatMilliseconds = 60_000;
 const repeatsMax = 10_000;
 /** Refusals of one user in that time. One request can name thousands of topics. */
 const refusalsMax = 100;
-const furtherRefusals = 'further refusals of this user are not listed for up to a minute';
+const furtherRefusals = 'further denied requests from this user are not logged for up to a minute';
 const fileMilliseconds = 60_000;
 const dayMilliseconds = 86_400_000;
 const filePattern = /^([0-9]{13,})\.jsonl$/;

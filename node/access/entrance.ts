@@ -49,7 +49,7 @@ export class Entrance {
   /** Call this for each connection, or each request of a protocol without connections. `remoteAddress`: with or without a port. */
   welcome({ user, grant }: Principal, remoteAddress: string): BrokerError | null {
     if (this.#options.takesUsers === false && grant === undefined)
-      return new BrokerError('login-refused', 'only holders of a token may log in (auth.backends)');
+      return new BrokerError('login-refused', 'only token logins are allowed (auth.backends)');
     return loopbackRefusal(user, remoteAddress, this.#options.loopbackUsers);
   }
 

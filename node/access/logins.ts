@@ -63,7 +63,7 @@ export const loopbackRefusal = (
 ): BrokerError | null =>
   !loopbackUsers.includes(user) || isLoopback(remoteAddress)
     ? null
-    : new BrokerError('login-refused', 'this user may connect from this machine only (loopback.users)');
+    : new BrokerError('login-refused', 'this user can only connect from localhost (loopback.users)');
 
 export const refusedLogin = (reason: string) =>
   ({ ok: false, error: new BrokerError('login-refused', reason) }) as const;

@@ -222,7 +222,7 @@ export const operations = {
       ],
     },
   }),
-  'see queues, exchanges and bindings': look({
+  'view queues, exchanges and bindings': look({
     who: 'management',
     requests: {
       api: [
@@ -291,7 +291,7 @@ export const operations = {
     who: 'user',
     requests: {},
   }),
-  'see connections, channels and consumers': look({
+  'view connections, channels and consumers': look({
     who: 'management',
     requests: {
       api: [
@@ -318,7 +318,7 @@ export const operations = {
   }),
 
   // -- the cluster --
-  'ask whether a node serves clients': look({
+  'check the health of a node': look({
     who: 'anybody',
     requests: {
       http: ['GET /health', 'GET /health/live', 'GET /health/ready'],
@@ -326,11 +326,11 @@ export const operations = {
     },
   }),
   'read metrics': look({ who: 'anybody', requests: { http: ['GET /metrics'] } }),
-  'read metrics that name queues and other objects': look({
+  'read per-object metrics': look({
     who: 'monitoring',
     requests: { http: ['GET /metrics/per-object', 'GET /metrics/detailed'] },
   }),
-  'see the nodes': look({
+  'list the nodes': look({
     who: 'anybody',
     requests: {
       http: ['GET /cluster'],
@@ -338,8 +338,8 @@ export const operations = {
     },
   }),
   'open the web UI, sign in and out': look({ who: 'anybody', requests: { http: ['GET /'] } }),
-  'watch live figures': look({ who: 'management', requests: { http: ['GET /ui/live'] } }),
-  'see the state of the cluster': look({
+  'view live statistics': look({ who: 'management', requests: { http: ['GET /ui/live'] } }),
+  'view the cluster status': look({
     who: 'management',
     requests: {
       api: [
@@ -368,7 +368,7 @@ export const operations = {
       cli: ['status', 'version', 'upgrade status'],
     },
   }),
-  'check the machines of the cluster': look({
+  'run cluster diagnostics': look({
     who: 'monitoring',
     requests: {
       api: [
@@ -395,7 +395,7 @@ export const operations = {
       cli: ['cluster leave'],
     },
   }),
-  'change the number of replicas': change({
+  'change the replication factor': change({
     who: 'administrator',
     requests: { api: ['PUT replication'], cli: ['cluster replication'] },
   }),
@@ -406,7 +406,7 @@ export const operations = {
       cli: ['rebuild'],
     },
   }),
-  'change what holds for the whole cluster': change({
+  'change cluster-wide settings': change({
     who: 'administrator',
     requests: {
       api: [
@@ -421,7 +421,7 @@ export const operations = {
   }),
 
   // -- users, virtual hosts, policies --
-  'see virtual hosts': look({
+  'view virtual hosts': look({
     who: 'management',
     requests: {
       api: ['GET vhosts', 'GET vhosts/:vhost', 'GET vhost-limits', 'GET vhost-limits/:vhost'],
@@ -440,7 +440,7 @@ export const operations = {
       cli: ['vhosts add', 'vhosts delete'],
     },
   }),
-  'see users and permissions': look({
+  'view users and permissions': look({
     who: 'administrator',
     requests: {
       api: [
@@ -494,7 +494,7 @@ export const operations = {
       ],
     },
   }),
-  'see policies': look({
+  'view policies': look({
     who: 'management',
     requests: {
       api: [
@@ -521,7 +521,7 @@ export const operations = {
       api: ['PUT operator-policies/:vhost/:policy', 'DELETE operator-policies/:vhost/:policy'],
     },
   }),
-  'see parameters': look({
+  'view parameters': look({
     who: 'policymaker',
     requests: {
       api: [
@@ -554,7 +554,7 @@ export const operations = {
       ],
     },
   }),
-  'see pushes': look({
+  'view pushes': look({
     who: 'management',
     requests: {
       api: ['GET pushes', 'GET pushes/:vhost', 'GET pushes/:vhost/:name'],
@@ -568,7 +568,7 @@ export const operations = {
       cli: ['pushes pause', 'pushes resume'],
     },
   }),
-  'see shovels': look({
+  'view shovels': look({
     who: 'management',
     requests: {
       api: ['GET shovels', 'GET shovels/:vhost', 'GET shovels/vhost/:vhost/:name'],
@@ -586,7 +586,7 @@ export const operations = {
       cli: ['shovels pause', 'shovels resume'],
     },
   }),
-  'see federation links': look({
+  'view federation links': look({
     who: 'management',
     requests: {
       api: [
@@ -657,7 +657,7 @@ export const operations = {
       cli: ['restore'],
     },
   }),
-  'bring messages over from RabbitMQ': change({
+  'migrate messages from RabbitMQ': change({
     who: 'administrator',
     requests: {
       messages: [

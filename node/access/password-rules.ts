@@ -10,6 +10,6 @@ export interface PasswordRules {
 
 /** Returns why a password is refused, as the end of a sentence about it; null: it is not. */
 export function passwordProblem(password: string, { lengthMin, pattern }: PasswordRules): string | null {
-  if ([...password].length < lengthMin) return `needs ${lengthMin} characters or more (password.length.min)`;
+  if ([...password].length < lengthMin) return `must have at least ${lengthMin} characters (password.length.min)`;
   return pattern === '' || matches(pattern, password) ? null : `must match ${pattern} (password.pattern)`;
 }

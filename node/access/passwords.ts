@@ -103,12 +103,13 @@ export function algorithmOf(hash: string): string {
 /** Returns the problem of an imported hash, or null. */
 export function hashProblem(hash: string, algorithm: string): string | null {
   // With other costs a login could take all memory.
-  if (algorithm === 'scrypt') return scryptPattern.test(hash) ? null : 'password_hash is no hash of scrypt by Warren';
+  if (algorithm === 'scrypt')
+    return scryptPattern.test(hash) ? null : "password_hash is not a scrypt hash in Warren's format";
   const digest = rabbitAlgorithms.get(algorithm);
   if (digest === undefined)
-    return `hashing algorithm '${algorithm}' is not known; known are scrypt, ${[...rabbitAlgorithms.keys()].join(', ')}`;
+    return `unknown hashing algorithm '${algorithm}'; the supported algorithms are scrypt, ${[...rabbitAlgorithms.keys()].join(', ')}`;
   const expected = rabbitSaltBytes + createHash(digest).digest().length;
   return Buffer.from(hash, 'base64').length === expected
     ? null
-    : `password_hash is no hash of ${algorithm}: give a password instead`;
+    : `password_hash is not a valid ${algorithm} hash: specify a password instead`;
 }

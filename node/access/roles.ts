@@ -29,7 +29,7 @@ export function checkTag(principal: Principal, access: Access): void {
 export function tagRefusal(principal: Principal, access: Access): BrokerError | null {
   const { who } = access;
   if (who === 'anybody' || who === 'user' || mayDo(principal, access)) return null;
-  const text = `user '${principal.user}' needs the tag ${[who, ...included[who]].join(' or ')} for this`;
+  const text = `user '${principal.user}' needs the tag ${[who, ...included[who]].join(' or ')} for this operation`;
   return new BrokerError('not-authorised', text);
 }
 

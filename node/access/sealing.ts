@@ -39,17 +39,17 @@ export async function sealAnew(
         isWhole = false;
         log.warn(
           { user: name },
-          'the access keys of a user are not sealed anew: keep cluster.secret.previous, and restart a node',
+          'could not re-encrypt the access keys of a user: keep cluster.secret.previous set, and restart a node to retry',
         );
         break;
       }
     }
   }
-  if (isChanging && isWhole) log.info({ sealed }, 'all access keys are sealed with the present cluster.secret');
+  if (isChanging && isWhole) log.info({ sealed }, 'all access keys are encrypted with the current cluster.secret');
   if (lost.length > 0)
     log.warn(
       { users: lost.slice(0, 20) },
-      'access keys are sealed with another cluster secret, and do not work: name that with cluster.secret.previous',
+      'some access keys do not work, because they are encrypted with a different cluster secret: set cluster.secret.previous to that secret',
     );
 }
 
@@ -74,8 +74,11 @@ export async function sealBridgesAnew(
     else if (result?.code !== ResultCode.notFound)
       return log.warn(
         { vhost, [component]: name },
-        `a ${component} is not sealed anew: keep cluster.secret.previous, and restart a node`,
+        `could not re-encrypt the secrets of a ${component}: keep cluster.secret.previous set, and restart a node to retry`,
       );
   }
-  log.info({ sealed }, 'all upstreams, all shovels and all pushes are sealed with the present cluster.secret');
+  log.info(
+    { sealed },
+    'the secrets of all upstreams, shovels and pushes are encrypted with the current cluster.secret',
+  );
 }

@@ -90,7 +90,7 @@ function readKey(item: string): TokenKey | string {
     const key = createPublicKey(readFileSync(file));
     return { id, key, algorithm: null };
   } catch (error) {
-    return `${file} has no public key in PEM (${(error as NodeJS.ErrnoException).code ?? (error as Error).message})`;
+    return `${file} does not contain a public key in PEM format (${(error as NodeJS.ErrnoException).code ?? (error as Error).message})`;
   }
 }
 

@@ -88,18 +88,19 @@ function readPart(text: string): Claims | null {
 export function signatureProblem(token: SignedToken, { key, algorithm: only }: TokenKey): string | null {
   const { algorithm, signed, signature } = token;
   const found = Object.hasOwn(known, algorithm) ? known[algorithm]! : null;
-  if (found === null) return `tokens may not be signed with '${algorithm.slice(0, 20)}'`;
+  if (found === null) return `the signing algorithm '${algorithm.slice(0, 20)}' is not allowed`;
   const { keys, curve, digest, padding } = found;
   const details = key.asymmetricKeyDetails ?? {};
   const fits = keys.includes(key.asymmetricKeyType ?? '') && (curve === undefined || details.namedCurve === curve);
-  if (!fits || (only !== null && only !== algorithm)) return `the key is not for the algorithm ${algorithm}`;
+  if (!fits || (only !== null && only !== algorithm))
+    return `the signing key cannot be used with the algorithm ${algorithm}`;
   if (details.modulusLength !== undefined && details.modulusLength < rsaBitsMin)
-    return `the key has ${details.modulusLength} bits, which is too short`;
+    return `the signing key is too short (${details.modulusLength} bits)`;
   const options = { key, dsaEncoding: 'ieee-p1363', ...(padding === undefined ? {} : { padding }) } as const;
   const saltLength =
     padding === constants.RSA_PKCS1_PSS_PADDING ? { saltLength: constants.RSA_PSS_SALTLEN_DIGEST } : {};
   const isRight = verify(digest, signed, { ...options, ...saltLength }, signature);
-  return isRight ? null : 'its signature is wrong';
+  return isRight ? null : 'its signature is invalid';
 }
 
 /** Reads the public keys of a key set (RFC 7517). Keys for encryption, shared secrets and unknown kinds are left out. */

@@ -45,7 +45,7 @@ export class ProviderLogin {
     const url = URL.canParse(page) && page.length <= pageLengthMax ? new URL(page) : null;
     const hosts = [headers.host, headers['x-forwarded-host']];
     if (url === null || !hosts.includes(url.host) || !/^https?:$/.test(url.protocol))
-      throw new BrokerError('precondition-failed', 'page is not the address of this web UI');
+      throw new BrokerError('precondition-failed', 'the page parameter is not a URL of this web UI');
     const { authorization } = await this.#addresses();
     const [state, verifier] = [randomBytes(16).toString('base64url'), randomBytes(32).toString('base64url')];
     const callback = new URL(`.${callbackPath}`, url.href.replace(/[?#].*$/s, '')).href;
@@ -73,11 +73,14 @@ export class ProviderLogin {
   async finish(query: URLSearchParams, { headers }: IncomingMessage, cookie: string) {
     const problem = query.get('error_description') ?? query.get('error');
     if (problem !== null)
-      throw new BrokerError('login-refused', `the provider refused the login: ${problem.slice(0, 500)}`);
+      throw new BrokerError('login-refused', `the identity provider rejected the login: ${problem.slice(0, 500)}`);
     const begun = readBegun(headers.cookie ?? '', cookie);
     const code = query.get('code');
     if (begun === null || code === null || query.get('state') !== begun[0])
-      throw new BrokerError('login-refused', 'this login was not begun in this browser, or took too long');
+      throw new BrokerError(
+        'login-refused',
+        'this login was not started in this browser, or it has timed out: sign in again',
+      );
     const [, verifier, callback, hash] = begun;
     const { clientId, clientSecret, tokenParameters } = this.#options;
     const { token: url } = await this.#addresses();
@@ -94,7 +97,8 @@ export class ProviderLogin {
       readonly access_token?: unknown;
     } | null;
     const token = answer?.access_token;
-    if (typeof token !== 'string') throw new BrokerError('login-refused', 'the provider gave no access token');
+    if (typeof token !== 'string')
+      throw new BrokerError('login-refused', 'the identity provider did not return an access token');
     return { token, hash: /^#[\w/%?=&.,~:+!-]*$/.test(hash) ? hash : '' };
   }
 
@@ -104,7 +108,7 @@ export class ProviderLogin {
 }
 
 const unavailable = (error: Error): never => {
-  throw new BrokerError('unavailable', `the provider cannot be used: ${error.message}`);
+  throw new BrokerError('unavailable', `cannot use the identity provider: ${error.message}`);
 };
 
 function readBegun(cookies: string, name: string): Begun | null {

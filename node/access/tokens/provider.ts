@@ -95,7 +95,7 @@ export class Provider {
       throw new Error(
         this.#problem ??
           this.#discoveryProblem ??
-          'oauth.issuer, or oauth.authorization.endpoint and oauth.token.endpoint, are not set',
+          'set oauth.issuer, or both oauth.authorization.endpoint and oauth.token.endpoint',
       );
     return this.#addresses;
   }
@@ -123,11 +123,11 @@ export class Provider {
       // Tokens need no other address than that of the keys, which the settings may give.
       if (failure !== null && this.#options.addresses.keys === '') throw failure;
       const keys = readKeySet(await this.#request(this.#addresses.keys));
-      if (keys === null) throw new Error(`${this.#addresses.keys} answers with no key set`);
+      if (keys === null) throw new Error(`${this.#addresses.keys} did not return a JSON Web Key Set`);
       this.#keys = keys;
       this.#answeredAt = this.#clock.now();
       this.version++;
-      if (this.#problem !== null) this.#log.info({ keys: keys.length }, 'the provider of tokens answers again');
+      if (this.#problem !== null) this.#log.info({ keys: keys.length }, 'the identity provider is responding again');
       this.#problem = null;
     } catch (error) {
       this.#problem = (error as Error).message;
@@ -137,8 +137,8 @@ export class Provider {
         this.version++;
       }
       const text = areKept
-        ? 'the keys of tokens could not be fetched: the known keys count until oauth.keys.kept.milliseconds have passed'
-        : 'the keys of tokens could not be fetched: only those of oauth.signing.keys count until the provider answers';
+        ? 'could not fetch the token signing keys: the cached keys remain valid for up to oauth.keys.kept.milliseconds'
+        : 'could not fetch the token signing keys: only the keys in oauth.signing.keys are accepted until the identity provider responds';
       this.#log.warn({ reason: this.#problem, keys: this.#keys.length }, text);
     }
   }
@@ -151,7 +151,7 @@ export class Provider {
     const take = (given: string, name: string): string => {
       const value = given === '' ? found?.[name] : given;
       if (typeof value !== 'string') return '';
-      if (!isProviderUrl(value)) throw new Error(`${url} names ${value} as ${name}, which has no TLS`);
+      if (!isProviderUrl(value)) throw new Error(`${url} sets ${name} to ${value}, which does not use TLS`);
       return value;
     };
     this.#addresses = {
@@ -159,6 +159,6 @@ export class Provider {
       authorization: take(addresses.authorization, 'authorization_endpoint'),
       token: take(addresses.token, 'token_endpoint'),
     };
-    if (this.#addresses.keys === '') throw new Error(`${url} names no jwks_uri: set oauth.jwks.uri`);
+    if (this.#addresses.keys === '') throw new Error(`${url} does not specify a jwks_uri: set oauth.jwks.uri`);
   }
 }

@@ -49,17 +49,17 @@ export async function requestJson(
       response.setEncoding('utf8');
       response.on('data', (piece: string) => {
         body += piece;
-        if (body.length > answerBytesMax) request.destroy(new Error('the answer is too long'));
+        if (body.length > answerBytesMax) request.destroy(new Error('the response is too large'));
       });
       response.on('end', () => {
         if (response.statusCode === 200) resolve(body);
-        else reject(new RequestFailure(url, `answers with status ${response.statusCode}`, response.statusCode, body));
+        else reject(new RequestFailure(url, `responded with status ${response.statusCode}`, response.statusCode, body));
       });
       response.on('error', (error) => reject(fail(`cannot be read: ${error.message}`)));
     });
     request.on('error', (error) =>
       reject(
-        fail(signal.aborted ? `gave no answer in ${timeoutMilliseconds} ms` : `cannot be asked: ${error.message}`),
+        fail(signal.aborted ? `did not respond within ${timeoutMilliseconds} ms` : `request failed: ${error.message}`),
       ),
     );
     request.end(form?.toString());
@@ -67,6 +67,6 @@ export async function requestJson(
   try {
     return JSON.parse(text);
   } catch {
-    throw fail('answers with something else than JSON');
+    throw fail('did not return valid JSON');
   }
 }

@@ -56,15 +56,17 @@ export class Tokens {
   async check(text: string): Promise<Outcome<Principal>> {
     const { bytesMax } = this.#rules;
     if (text.length > bytesMax)
-      return refusedLogin(`the token has ${text.length} bytes, more than ${bytesMax} (oauth.token.bytes.max)`);
+      return refusedLogin(
+        `the token is ${text.length} bytes long, and the limit is ${bytesMax} (oauth.token.bytes.max)`,
+      );
     const known = this.#recall(text);
     if (known !== null) return { ok: true, value: known };
     const token = readToken(text);
-    if (token === null) return refusedLogin('the password is no token');
+    if (token === null) return refusedLogin('the password is not a token');
     const problem = (await this.#keyProblem(token)) ?? this.#claimProblem(token.claims);
-    if (problem !== null) return refusedLogin(`the token is refused: ${problem}`);
+    if (problem !== null) return refusedLogin(`the token was rejected: ${problem}`);
     const principal = this.#principalOf(token.claims);
-    if (typeof principal === 'string') return refusedLogin(`the token is refused: ${principal}`);
+    if (typeof principal === 'string') return refusedLogin(`the token was rejected: ${principal}`);
     this.#remember(text, principal);
     return { ok: true, value: principal };
   }
@@ -94,7 +96,8 @@ export class Tokens {
   async #keyProblem(token: SignedToken): Promise<string | null> {
     const { algorithms, defaultKey } = this.#rules;
     // Before the provider is asked: nobody makes this node send requests for such a token.
-    if (!algorithms.includes(token.algorithm)) return `tokens may not be signed with '${token.algorithm.slice(0, 20)}'`;
+    if (!algorithms.includes(token.algorithm))
+      return `the signing algorithm '${token.algorithm.slice(0, 20)}' is not allowed`;
     const id = token.keyId ?? (defaultKey === '' ? null : defaultKey);
     if (this.#knownKeysProblem(token, id) === null) return null;
     // The provider may have a new key, also under an id that it has used before.
@@ -116,15 +119,16 @@ export class Tokens {
   #claimProblem({ exp, nbf, iss, aud }: Claims): string | null {
     const { issuer, checksAudience, resourceServerId } = this.#rules;
     const now = this.#clock.wall();
-    if (typeof exp !== 'number') return 'it has no time of expiry (exp)';
-    if (exp * 1000 <= now) return `it has expired at ${timeText(exp)}`;
-    if (typeof nbf === 'number' && nbf * 1000 > now + clockMilliseconds) return `it is valid from ${timeText(nbf)} on`;
+    if (typeof exp !== 'number') return 'it has no expiration time (exp)';
+    if (exp * 1000 <= now) return `it expired at ${timeText(exp)}`;
+    if (typeof nbf === 'number' && nbf * 1000 > now + clockMilliseconds)
+      return `it is not valid before ${timeText(nbf)}`;
     if (issuer !== '' && (typeof iss !== 'string' || withoutSlash(iss) !== withoutSlash(issuer)))
-      return `its issuer is ${quoted(iss)}, not '${issuer}'`;
+      return `its issuer is ${quoted(iss)}, but must be '${issuer}'`;
     // As in RabbitMQ, a text may name several audiences.
     const audience: readonly unknown[] = Array.isArray(aud) ? aud : typeof aud === 'string' ? aud.split(' ') : [];
     if (checksAudience && !audience.includes(resourceServerId))
-      return `its audience is ${quoted(aud)}, without '${resourceServerId}'`;
+      return `its audience is ${quoted(aud)}, but must include '${resourceServerId}'`;
     return null;
   }
 
@@ -133,7 +137,7 @@ export class Tokens {
     const names = [...this.#rules.userClaims, 'sub', 'client_id'];
     const user = names.map((name) => (Object.hasOwn(claims, name) ? claims[name] : undefined)).find(isName);
     if (user === undefined)
-      return `it names no user: none of ${names.join(', ')} is a text of 1 to ${userLengthMax} characters`;
+      return `it has no user name: none of the claims ${names.join(', ')} is a string of 1 to ${userLengthMax} characters`;
     const scopes = scopesOf(claims, this.#rules);
     if (scopes === null) return 'it has too many scopes';
     return {
@@ -148,7 +152,7 @@ export class Tokens {
 const isName = (value: unknown): value is string =>
   typeof value === 'string' && value !== '' && value.length <= userLengthMax;
 const withoutSlash = (url: string): string => url.replace(/\/$/, '');
-const quoted = (value: unknown): string => (value === undefined ? 'not named' : JSON.stringify(value).slice(0, 200));
+const quoted = (value: unknown): string => (value === undefined ? 'missing' : JSON.stringify(value).slice(0, 200));
 
 function timeText(seconds: number): string {
   const time = new Date(seconds * 1000);
