@@ -61,7 +61,7 @@ export class Bulkhead {
 
 /** The error for a client whose request or connection an exception has ended. */
 export const internalError = (): BrokerError =>
-  new BrokerError('internal-error', 'the node met an unexpected error: its log has the details');
+  new BrokerError('internal-error', 'an unexpected error occurred on the node: see its log for details');
 
 /** The code that serves one connection or session. After its first exception its state is unknown, and none of it runs any more. */
 export class Compartment {

@@ -14,15 +14,15 @@ export function accessProblem(folder: string): string | null {
   const above = ancestorsOf(folder);
   const closed = above.find((path) => !allows(path, constants.X_OK));
   if (closed !== undefined)
-    return `this process runs as user ${nameOf(ownId())}, and may not enter ${closed}. Allow it, or move the data folder elsewhere and name it with --data.folder`;
+    return `this process runs as user ${nameOf(ownId())} and has no permission to enter ${closed}. Grant the permission, or move the data directory and set --data.folder to its new path`;
   if (statOf(folder) === null) {
     const parent = above.at(-1)!;
     const refused = refusalOf(parent, true);
     if (refused === null) return null;
     const way =
       refused.code === 'EROFS'
-        ? 'Mount it for writing, or choose another folder with --data.folder'
-        : `Make it as root: mkdir -p ${quoted(folder)} && chown ${ownIds()} ${quoted(folder)}. Or choose another folder with --data.folder`;
+        ? 'Mount the disk read-write, or choose another directory with --data.folder'
+        : `Create it as root: mkdir -p ${quoted(folder)} && chown ${ownIds()} ${quoted(folder)}. Or choose another directory with --data.folder`;
     return `cannot be created: ${describe(parent, refused)}. ${way}`;
   }
   const refused = firstRefused(folder, (name) => ownPattern.test(name));
@@ -35,7 +35,7 @@ export function rootWarning(folder: string): string | null {
   const stats = statOf(folder);
   if (process.getuid?.() !== 0 || stats === null || stats.uid === 0) return null;
   const owner = nameOf(stats.uid);
-  return `this node runs as root in a folder of ${owner}: before it can run as ${owner} again, its new files need chown -R ${stats.uid}:${stats.gid} ${quoted(folder)}`;
+  return `this node runs as root in a directory that belongs to ${owner}: before you start it as ${owner} again, run chown -R ${stats.uid}:${stats.gid} ${quoted(folder)}`;
 }
 
 interface Refused {
@@ -95,16 +95,16 @@ function statOf(path: string): Stats | null {
 function describe(path: string, { code, stats }: Refused): string {
   if (code === 'EROFS') return `${path} is on a disk that is mounted read-only`;
   const owner = stats === null ? '' : `, which belongs to ${nameOf(stats.uid)} (mode ${modeOf(stats)})`;
-  return `this process runs as user ${nameOf(ownId())}, and may not read and write ${path}${owner}`;
+  return `this process runs as user ${nameOf(ownId())} and has no permission to read and write ${path}${owner}`;
 }
 
 function remedy(folder: string, { code, stats }: Refused): string {
-  if (code === 'EROFS') return 'Mount it for writing';
-  if (stats?.uid !== ownId()) return `Give the folder to this user, as root: chown -R ${ownIds()} ${quoted(folder)}`;
+  if (code === 'EROFS') return 'Mount the disk read-write';
+  if (stats?.uid !== ownId()) return `To make this user the owner, run as root: chown -R ${ownIds()} ${quoted(folder)}`;
   const needed = stats.isDirectory() ? 0o700 : 0o600;
   return (stats.mode & needed) === needed
-    ? `The system refuses it for another reason (${code}): look at access control lists and file attributes`
-    : `Allow it: chmod -R u+rwX ${quoted(folder)}`;
+    ? `The operating system denies access for another reason (${code}): check access control lists and file attributes`
+    : `To grant the permission, run: chmod -R u+rwX ${quoted(folder)}`;
 }
 
 const ownId = (): number => process.getuid?.() ?? -1;

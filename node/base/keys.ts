@@ -6,7 +6,7 @@ const keyBytes = 32;
 
 export const keyPattern = /^$|^[0-9A-Fa-f]{64}$|^[A-Za-z0-9+/_-]{43}=?$/;
 export const keyAllowed =
-  '32 random bytes as 64 hexadecimal digits or in base64, such as "openssl rand -hex 32" prints';
+  '32 random bytes as 64 hexadecimal digits or in base64, such as the output of "openssl rand -hex 32"';
 
 /** The text of a key that was saved as bare bytes; null: it is none. */
 export const bareKey = (content: Buffer): string | null =>

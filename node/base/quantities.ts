@@ -49,7 +49,7 @@ const lengthMax = 100;
 /** Reads an age or a duration as milliseconds: `7d`, `2H`, `1h30m`, `1.5 hours`. */
 export function readAge(text: string): Reading {
   if (text.length > lengthMax) return null;
-  if (/^\d+$/.test(text)) return `that has no unit: write ${text}s, ${text}m, ${text}h or ${text}d`;
+  if (/^\d+$/.test(text)) return `the unit is missing: write ${text}s, ${text}m, ${text}h or ${text}d`;
   if (!/^(\d+(\.\d+)? ?[a-z]+ ?)+$/i.test(text)) return null;
   const terms = Array.from(text.matchAll(/([\d.]+) ?([a-z]+)/gi), ([, count = '', name = '']) => ({
     count: Number(count),
@@ -63,7 +63,7 @@ export function readAge(text: string): Reading {
     (unit === month
       ? terms.some((other) => other.unit < day)
       : terms[at - 1]?.unit === year || (terms[at + 1]?.unit ?? 0) >= day);
-  if (terms.some(isAmbiguous)) return 'that may mean months or minutes: write mo or min';
+  if (terms.some(isAmbiguous)) return 'the unit could mean months or minutes: write mo or min';
   const milliseconds = terms.reduce((sum, { count, unit }) => sum + count * unit, 0);
   return Math.min(Math.round(milliseconds), Number.MAX_SAFE_INTEGER);
 }
@@ -96,13 +96,14 @@ export function readTime(text: string, now: number): Reading {
   if (/^(?!19[7-9]|20)\d{4}$/.test(text)) return readAge(text);
   const date = readIsoTime(text) ?? readWrittenTime(text);
   if (date !== null) return date;
-  if (/^\d\d?[./]\d\d?[./]\d{2,4}\b/.test(text)) return 'its day and month can be mistaken: write it as 2030-01-31';
-  if (/^\d\d?:\d\d/.test(text)) return 'that names no day: write it as 2030-01-31T12:00';
+  if (/^\d\d?[./]\d\d?[./]\d{2,4}\b/.test(text))
+    return 'the order of day and month is ambiguous: use the format 2030-01-31';
+  if (/^\d\d?:\d\d/.test(text)) return 'the date is missing: use the format 2030-01-31T12:00';
   const age = readAge(text.replace(/^-| ago$/, ''));
   return typeof age === 'number' ? Math.max(0, now - age) : age;
 }
 
-const noSuchTime = 'the calendar has no such time';
+const noSuchTime = 'this date or time does not exist';
 const isoPattern =
   /^(\d{4})(?:-(\d\d)(?:-(\d\d)(?:[T ](\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)? ?(?:Z|UTC|GMT)?(?:([+-])(\d\d):?(\d\d)?)?)?)?$/i;
 

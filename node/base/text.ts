@@ -68,9 +68,9 @@ function describeForeign(bytes: Buffer): string {
   const isWestern =
     /[\p{L}\p{P}\p{S}]/u.test(character) && !isForeignByte(bytes[at + 1]) && !isForeignByte(bytes[at - 1]);
   const guess = isWestern
-    ? `it is "${character}" in Windows-1252 (ANSI), in which this was probably saved`
-    : 'this was probably saved in a legacy code page, such as Windows-1251, Shift JIS or that of a console';
-  return `line ${line} has the byte ${hex}, which is not UTF-8; ${guess}: save it as UTF-8`;
+    ? `the file was probably saved in Windows-1252 (ANSI), where this byte is "${character}"`
+    : 'the file was probably saved in a legacy encoding, such as Windows-1251, Shift JIS or a console code page';
+  return `line ${line} contains the byte ${hex}, which is not valid UTF-8; ${guess}: save it as UTF-8`;
 }
 
 /** Whether the text ends within a character that more bytes could complete. */

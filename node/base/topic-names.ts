@@ -7,5 +7,5 @@ export function topicNameProblem(name: string): string | null {
   const isValid = name.length <= lengthMax && /^[A-Za-z0-9._-]+$/.test(name) && name !== '.' && name !== '..';
   return isValid
     ? null
-    : `'${name}' is no topic's name: use up to ${lengthMax} letters, digits, dots, dashes and underscores`;
+    : `'${name}' is not a valid topic name: use up to ${lengthMax} letters, digits, dots, dashes and underscores`;
 }
