@@ -69,33 +69,33 @@ const activeMqForms: readonly (readonly [types: string, form: RegExp, problem: s
   [
     'queue topic',
     /,/,
-    'names several destinations: use one at a time, or with STOMP give each its own prefix, as in /queue/a,/queue/b',
+    'lists several destinations: use one at a time or, in STOMP, give each its own prefix, as in /queue/a,/queue/b',
     true,
   ],
   [
     'queue topic',
     /::/,
-    'is a fully qualified name of Artemis, which Warren does not support: name the queue alone, or use a durable subscription to the topic',
+    'is an Artemis fully qualified queue name, which Warren does not support: use only the queue name, or use a durable subscription to the topic',
     true,
   ],
-  ['queue', /(^|\.)[*>#](\.|$)/, 'has a wildcard, and only topics have wildcards: name each queue', true],
+  ['queue', /(^|\.)[*>#](\.|$)/, 'contains a wildcard, which only topics support: specify each queue separately', true],
   ['topic', /(^|\.)>\./, "has the wildcard '>' before its last word: put it last, or use '*' or '#'", true],
   [
     'queue topic',
     /^(ActiveMQ\.Advisory\.|activemq\.notifications$)/,
-    'asks for advisories, which Warren does not send: use its metrics or its HTTP API',
+    'is a destination for advisory messages, which Warren does not send: use the metrics or the HTTP API',
   ],
   [
     'queue topic',
     /^(activemq\.management$|ActiveMQ\.(Statistics|Scheduler)\.)/,
-    "is for ActiveMQ's management messages, which Warren does not answer: use its HTTP API",
+    'is for ActiveMQ management messages, which Warren does not support: use the HTTP API',
   ],
   [
     'topic',
     /^VirtualTopic\.Mirror\./,
-    'is the mirror of a queue, which Warren does not have: send to a topic, and subscribe to it twice',
+    'is an ActiveMQ mirrored queue, which Warren does not support: send to a topic, and subscribe to it twice',
   ],
-  ['queue', /^jms\.(temp)?topic\./, 'is a topic in the naming of HornetQ and Artemis 1: write /topic/NAME', true],
+  ['queue', /^jms\.(temp)?topic\./, 'is a topic name in the style of HornetQ and Artemis 1: write /topic/NAME', true],
 ];
 
 /** Splits a composite destination of STOMP at each comma that stands before a prefix. Returns at most `limit` parts. */
@@ -127,10 +127,10 @@ export function parseAddress(given: string, stated: DestinationType | null = nul
   const common = { type, prefix, rest };
   if (prefix === '/exchange/' && name === '' && key) return { kind: 'existing', exchange: '', key, ...common };
   if (name === '') return 'must have a name after its prefix';
-  if (prefix === '/exchanges/' && name === 'amq.default') return 'names the default exchange: write /queues/QUEUE';
+  if (prefix === '/exchanges/' && name === 'amq.default') return 'refers to the default exchange: write /queues/QUEUE';
   if (kind === 'exchange') return { kind, exchange: name, key: key ?? (syntax === 'encoded' ? '' : null), ...common };
   if (kind === 'topic') return { kind: 'exchange', exchange: topicExchange, key: name, ...common };
-  if (kind === 'queue' && /[\r\n]/.test(name)) return 'has a line break in the name of a queue';
+  if (kind === 'queue' && /[\r\n]/.test(name)) return 'has a line break in the queue name';
   return { kind, exchange: '', key: name, ...common };
 }
 
@@ -149,7 +149,7 @@ export function readAddress(text: string, stated: DestinationType | null, names:
   }
   // Artemis would deliver to the topic's subscribers, and RabbitMQ and ActiveMQ Classic would create a queue.
   if (prefix === '' && type === null && names.isBound(key!))
-    return 'is the name of a topic that has subscribers, and of no queue: write /topic/NAME for the topic, or /queue/NAME to create a queue';
+    return 'matches a topic that has subscribers, but no queue: write /topic/NAME for the topic, or /queue/NAME to create a queue';
   return address;
 }
 

@@ -77,7 +77,7 @@ function readDelay(value: ArgumentValue | undefined): number | null | BrokerErro
   if (value === undefined || value === null) return 0;
   const delay = numberIn(value);
   if (delay === null || delay <= delayMillisecondsMax) return delay;
-  return refused(delayHeader, value, `must be a year at most (${delayMillisecondsMax} milliseconds)`);
+  return refused(delayHeader, value, `must be at most one year (${delayMillisecondsMax} milliseconds)`);
 }
 
 const notNumber = (value: ArgumentValue): BrokerError =>
@@ -100,7 +100,7 @@ function numberIn(value: ArgumentValue): number | null {
 function readName(value: ArgumentValue | undefined, header: string): string | null | BrokerError {
   if (value === undefined || value === null || value === '') return null;
   if (typeof value === 'number') return `${value}`;
-  return typeof value === 'string' ? value : refused(header, value, 'must be a text');
+  return typeof value === 'string' ? value : refused(header, value, 'must be a string');
 }
 
 const refused = (header: string, value: ArgumentValue, rule: string): BrokerError =>

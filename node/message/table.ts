@@ -19,7 +19,7 @@ export const isList = (value: ArgumentValue | undefined): value is readonly Argu
 
 /** Returns the error for a deeper table. */
 export const tooDeep = (what: string): BrokerError =>
-  new BrokerError('frame-error', `${what} has tables or lists that are nested deeper than ${tableDepthMax} levels`);
+  new BrokerError('frame-error', `tables or lists in ${what} are nested deeper than ${tableDepthMax} levels`);
 
 /** Reads a table with its length. Sets `reader.failed` if it is invalid. */
 export function readTable(reader: ByteReader): Arguments {

@@ -53,7 +53,7 @@ export class Decoder {
   /** Skips bytes, and returns where they begin. */
   take(length: number): number {
     const { at } = this;
-    if (length > this.end - at) throw new DecodeError('a value is longer than the bytes that hold it');
+    if (length > this.end - at) throw new DecodeError('a value extends past the end of the data that contains it');
     this.at = at + length;
     return at;
   }
@@ -155,7 +155,7 @@ export class Decoder {
     const descriptor = code === 0 ? this.value(depth) : undefined;
     if (descriptor !== undefined) code = this.code();
     if (code < 0x50 && (this.#emptyItemsLeft -= count) < 0)
-      throw new DecodeError(`an array has ${count} items without bytes`);
+      throw new DecodeError(`an array has ${count} zero-width items`);
     while (items.length < count) {
       const value = this.#data(code, depth);
       items.push(descriptor === undefined ? value : { type: 'described', descriptor, value });

@@ -12,7 +12,7 @@ export class Fields {
   readonly #values: readonly Value[];
 
   constructor(kind: string, list: Value) {
-    if (!Array.isArray(list)) throw new DecodeError(`${kind} must be a list, and is of type ${typeOf(list)}`);
+    if (!Array.isArray(list)) throw new DecodeError(`${kind} must be a list, but is of type ${typeOf(list)}`);
     this.kind = kind;
     this.#values = list;
   }
@@ -32,7 +32,7 @@ export class Fields {
     const number = numberOf(value) ?? -1;
     return Number.isInteger(number) && number >= 0 && number <= max
       ? number
-      : this.#wrong(name, `a whole number from 0 to ${max}`);
+      : this.#wrong(name, `an integer from 0 to ${max}`);
   }
 
   /** A `uint` that the specification marks as mandatory. */
@@ -47,7 +47,7 @@ export class Fields {
 
   binary(place: number, name: string): Buffer | undefined {
     const value = this.value(place);
-    return value === null ? undefined : Buffer.isBuffer(value) ? value : this.#wrong(name, 'a binary');
+    return value === null ? undefined : Buffer.isBuffer(value) ? value : this.#wrong(name, 'a binary value');
   }
 
   map(place: number, name: string): readonly Entry[] {

@@ -69,7 +69,7 @@ export class ReceivedMessage implements Parts {
         left -= (isBody(section) ? valueAt + sizeBytesMax : decoder.at) - at;
         if (left < 0)
           throw new DecodeError(
-            `the message has more than ${sectionsBytesMax} bytes beside its body (amqp.sections.bytes.max)`,
+            `the message has more than ${sectionsBytesMax} bytes outside its body (amqp.sections.bytes.max)`,
           );
         if (isBody(section)) this.#takeBody(section, bytes, at, valueAt, decoder.at, framing);
         else this.#take(section, decoder, at, valueAt);
@@ -104,7 +104,8 @@ export class ReceivedMessage implements Parts {
 
   #takeBody(section: number, bytes: Buffer, at: number, valueAt: number, end: number, framing: Buffer[]): void {
     const code = bytes[valueAt]!;
-    if (section === Section.data && !isBinary(code) && code !== nullCode) throw new DecodeError('it must be a binary');
+    if (section === Section.data && !isBinary(code) && code !== nullCode)
+      throw new DecodeError('it must be a binary value');
     const isPlain = section !== Section.sequence && (isBinary(code) || isString(code) || code === nullCode);
     const bodyAt = isPlain ? valueAt + (code === nullCode ? 1 : code < 0xb0 ? 2 : sizeBytesMax) : at;
     if (isPlain) framing.push(bytes.subarray(at, bodyAt));
@@ -137,7 +138,7 @@ export class ReceivedMessage implements Parts {
 const sizeBytesMax = 5;
 
 function checkOrder(last: number, section: number): void {
-  if (section < 0) throw new DecodeError('the message has bytes that are no section');
+  if (section < 0) throw new DecodeError('the message contains data that is not a valid section');
   const mayRepeat = section === Section.data || section === Section.sequence;
   if (section === last ? !mayRepeat : section < last || (isBody(section) && isBody(last)))
     throw new DecodeError(`section ${nameOf(section)} must not follow section ${nameOf(last)}`);
@@ -145,6 +146,6 @@ function checkOrder(last: number, section: number): void {
 
 function mapIn(value: Value): readonly Entry[] {
   const entries = value === null ? none : entriesOf(value);
-  if (entries === undefined) throw new DecodeError(`it must be a map, and is of type ${typeOf(value)}`);
+  if (entries === undefined) throw new DecodeError(`it must be a map, but is of type ${typeOf(value)}`);
   return entries;
 }

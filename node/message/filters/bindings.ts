@@ -32,7 +32,7 @@ export function compileBinding(table: Arguments, limits: SelectorLimits): Select
   const text = jms ?? erlang;
   if (text === undefined) return null;
   if (jms !== undefined && erlang !== undefined) return 'it has two selectors';
-  if (typeof text !== 'string') return 'its selector must be a text';
+  if (typeof text !== 'string') return 'its selector must be a string';
   return jms === undefined ? erlangSelector(text, limits) : jmsSelector(text, limits);
 }
 

@@ -91,7 +91,7 @@ export function selectorOfErlang(text: string): string {
       if (isSign(after.meaning, ',')) break;
       if (!isSign(after.meaning, parent.closer)) throw new FilterError(after.at, `expected ',' or '${parent.closer}'`);
       const closed = parent.closer === '}' ? closeTuple(parent.terms) : closeList(parent.terms);
-      if (closed === undefined) throw new FilterError(parent.at, 'expected an operator of selectors with its operands');
+      if (closed === undefined) throw new FilterError(parent.at, 'expected a selector operator with its operands');
       term = closed;
       open.pop();
     }

@@ -33,12 +33,13 @@ const spell = (name: string) =>
     [/(?:\d+\.\d*|\.\d+|\d+(?=E[-+]?\d|[FD]\b))(?:E[-+]?\d+)?(?:[FD]\b)?/iy, readFraction],
     [/(?:0x[\dA-F]+|\d+)(?:L(?!IKE))?/iy, readInteger],
     [/(?:"[^"]*")+/y, (text) => application(unquote(text))],
-    [/['"]/y, (text) => `close this ${text}, and double it inside the text`],
-    [/--/y, () => 'end this comment with a line feed, or put a space between the two signs'],
+    [/['"]/y, (text) => `this ${text} is not closed; to include the character in a string or name, write it twice`],
+    [/--/y, () => 'end this comment with a line feed, or put a space between the two minus signs'],
     [/!=/y, () => 'write <> for !='],
     [
       /./suy,
-      (text) => `unexpected ${JSON.stringify(text)}; put a text in 'quotes' and an unusual name in "double quotes"`,
+      (text) =>
+        `unexpected ${JSON.stringify(text)}; put strings in 'quotes' and names with special characters in "double quotes"`,
     ],
   ]);
 const strict = spell(`[${nameStart}][${namePart}]*`);

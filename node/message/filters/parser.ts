@@ -48,7 +48,7 @@ export interface Dialect<V> {
 
 const units = {
   operators: 'arithmetic operators; use fewer',
-  fields: 'uses of fields; join comparisons with IN',
+  fields: 'field references; combine comparisons with IN',
   pairs: 'comparisons of two properties with = or <>; use fewer',
   searches: "searches (one for every 32 bytes between a pattern's first and last %); use fewer",
 } as const;
@@ -56,7 +56,7 @@ const units = {
 /** The problem of an operand that does not have this type. A field may have any type. */
 const typeProblems = {
   condition: 'expected a condition; compare this value with another',
-  number: 'expected a number or a property; compare texts and conditions only with = and <>',
+  number: 'expected a number or a property; strings and conditions can only be compared with = and <>',
   field: 'expected only a property before IN',
 } as const;
 
@@ -155,7 +155,8 @@ class Parser<V> {
     const { at } = this.#token;
     const text = this.#string();
     const mark = this.#take('ESCAPE') ? this.#string() : undefined;
-    if (mark !== undefined && [...mark].length !== 1) this.#fail('give this pattern an ESCAPE of one character', at);
+    if (mark !== undefined && [...mark].length !== 1)
+      this.#fail('the ESCAPE value of this pattern must be a single character', at);
     const pattern = compilePattern(text, mark, this.#dialect.isJms);
     if (typeof pattern === 'string') this.#fail(pattern, at);
     this.#spend('searches', pattern.weight, at);
@@ -214,7 +215,7 @@ class Parser<V> {
 
   #string(): string {
     const { meaning } = this.#token;
-    if (meaning.kind !== 'string') this.#fail("expected a text in 'quotes'");
+    if (meaning.kind !== 'string') this.#fail("expected a string in 'quotes'");
     this.#token = this.#next();
     return meaning.text;
   }

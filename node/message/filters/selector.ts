@@ -110,7 +110,9 @@ export const findExcess = (
   bytesMax: number,
   setting = 'selector.bytes.max',
 ): string | undefined =>
-  bytes > bytesMax ? `the ${language} has ${bytes} bytes; shorten it to ${bytesMax}, or raise ${setting}` : undefined;
+  bytes > bytesMax
+    ? `the ${language} has ${bytes} bytes; shorten it to ${bytesMax} bytes, or raise ${setting}`
+    : undefined;
 
 /** One message for any number of selectors: each section is decoded, and each field converted, once. */
 export class Subject implements Scope<JmsValue> {

@@ -18,8 +18,12 @@ export const sqlSpelling = createSpelling<Scalar>([
   [/\[(?:[^[\]]|\[\[|\]\])*\]/y, readDelimitedName],
   [/[a-z][a-z_-]*\.[a-z]\w*/iy, readQualifiedName],
   [/[a-z]\w*/iy, readWord],
-  [/['"[]/y, (text) => `close this ${text}, and double it inside the text`],
-  [/./suy, (text) => `unexpected ${JSON.stringify(text)}; put a text in 'quotes' and an unusual name in [brackets]`],
+  [/['"[]/y, (text) => `this ${text} is not closed; to include the character in a string or name, write it twice`],
+  [
+    /./suy,
+    (text) =>
+      `unexpected ${JSON.stringify(text)}; put strings in 'quotes' and names with special characters in [brackets]`,
+  ],
 ]);
 
 function readWord(text: string): Meaning<Scalar> | string {

@@ -26,7 +26,7 @@ export function sqlFilter(
 ): Filter | string {
   const bytes = Buffer.byteLength(text);
   if (bytes > limits.bytesMax)
-    return `the SQL filter has ${bytes} bytes; shorten it to ${limits.bytesMax}, or raise selector.bytes.max`;
+    return `the SQL filter has ${bytes} bytes; shorten it to ${limits.bytesMax} bytes, or raise selector.bytes.max`;
   return catchProblem('SQL filter', (): Filter => {
     const { tree, names } = parseExpression(createLexer(text, sqlSpelling), dialect, limits.depthMax);
     return (sections) => evaluate(tree, new SqlScope(sections, names, now)) === true;

@@ -94,7 +94,7 @@ function withoutLargest(table: Arguments, excess: number): Arguments {
   let omitted = 0;
   for (let saved = 0; saved < excess && omitted < fields.length; omitted++) saved += fields[omitted]!.bytes;
   const names = fields.slice(0, omitted).map(({ field: [name] }) => name);
-  const problem = `${cutText(`left out, because they exceed frame_max: ${names.join(', ')}`, shortBytesMax)}`;
+  const problem = `${cutText(`headers omitted because they exceed frame_max: ${names.join(', ')}`, shortBytesMax)}`;
   return Object.fromEntries([...fields.slice(omitted).map(({ field }) => field), [problemHeader, problem]]);
 }
 
