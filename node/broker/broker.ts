@@ -285,7 +285,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   ): void {
     // A deleted user must not log in with this node's old metadata.
     if (!this.cluster.isFresh) return reply({ ok: false, error: metadataUnavailable() });
-    if (this.#logins.loginByProof === undefined) reply(refusedLogin('nobody has keys for SCRAM'));
+    if (this.#logins.loginByProof === undefined) reply(refusedLogin('no user has SCRAM credentials'));
     else
       this.#logins.loginByProof(proof, remoteAddress, (outcome) => {
         if (!outcome.ok) this.#noteLogin(proof.user, remoteAddress, outcome.error.detail);
@@ -432,7 +432,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       const isUserGone = session.rights.followUser();
       const what = isUserGone ? `user '${principal.user}'` : `vhost '${vhost}'`;
       if (isUserGone || metadata.vhost(vhost)?.uid !== session.vhostUid)
-        session.events.shutdown(new BrokerError('connection-forced', `${what} is deleted`));
+        session.events.shutdown(new BrokerError('connection-forced', `${what} was deleted`));
       else if (session.rights.followPermission()) session.followPermission();
       if (session.isOpen) session.events.accessChanged?.();
     }
@@ -456,7 +456,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   fenced(): void {
     this.#lingering.clear();
-    const error = new BrokerError('connection-forced', 'this node was away for too long; its sessions were ended');
+    const error = new BrokerError(
+      'connection-forced',
+      'this node was out of contact with the cluster for too long, so its client connections were closed',
+    );
     this.consumers.clear();
     this.broadcasts.clear();
     this.receivers.clear();

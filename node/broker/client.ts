@@ -395,9 +395,9 @@ export class RequestClient {
       if (outcome === 'moved') this.#channel.settle('accept', got.consumer, got.leaseOrdinal, 1);
     }
     if (outcome === 'no queue')
-      throw new BrokerError('not-found', `no queue '${target}': name another one; ${moved} messages were moved`);
+      throw new BrokerError('not-found', `no queue '${target}': choose another queue; messages moved so far: ${moved}`);
     if (outcome === 'full')
-      throw new BrokerError('resource-error', `queue '${target}' is full; ${moved} messages were moved`);
+      throw new BrokerError('resource-error', `queue '${target}' is full; messages moved so far: ${moved}`);
     return outcome === 'moved';
   }
 

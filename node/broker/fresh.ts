@@ -2,7 +2,7 @@
 
 import type { Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
-import { metadataUnavailable } from './unavailable.ts';
+import { mayBeApplied, metadataUnavailable, nothingChanged } from './unavailable.ts';
 
 /** Runs an operation now, or when the copy of the metadata is fresh again. If that takes too long, `reply` gets an error. */
 export function whenFresh<T>(session: SessionContext, reply: Reply<T>, run: () => void): void {
@@ -10,7 +10,7 @@ export function whenFresh<T>(session: SessionContext, reply: Reply<T>, run: () =
   session.hold({
     run,
     refuse: () => {
-      reply({ ok: false, error: metadataUnavailable() });
+      reply({ ok: false, error: metadataUnavailable(nothingChanged) });
       return true;
     },
   });
@@ -25,7 +25,7 @@ export function onceVisible<T>({ broker }: SessionContext, reply: Reply<T>): Rep
     tell?.();
   });
   return (outcome) => {
-    tell = () => reply(isKnown === true ? outcome : { ok: false, error: metadataUnavailable() });
+    tell = () => reply(isKnown === true ? outcome : { ok: false, error: metadataUnavailable(mayBeApplied) });
     if (isKnown !== null) tell();
   };
 }

@@ -9,7 +9,7 @@ import { BrokerError } from '../base/errors.ts';
 import { directReplyTo, directReplyToPrefix } from '../message/properties.ts';
 import type { QueueState, Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
-import { metadataUnavailable } from './unavailable.ts';
+import { mayBeApplied, metadataUnavailable } from './unavailable.ts';
 
 export const isReplyName = (name: string): boolean => name === directReplyTo || name.startsWith(directReplyToPrefix);
 
@@ -22,7 +22,7 @@ export function declareReplyQueue(session: SessionContext, reply: Reply<string>)
   const home = { node: cluster.node, incarnation: cluster.incarnation };
   cluster.changeMetadata({ kind: 'declareQueue', vhost: session.vhost, name, home, ...declaration }, (result) => {
     if (result?.code === ResultCode.ok) reply({ ok: true, value: name });
-    else reply({ ok: false, error: metadataUnavailable() });
+    else reply({ ok: false, error: metadataUnavailable(mayBeApplied) });
   });
 }
 

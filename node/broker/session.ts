@@ -128,9 +128,12 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   renew(principal: Principal): BrokerError | null {
     const { user } = this.info.principal;
-    if (principal.grant === undefined) return new BrokerError('not-allowed', 'the new secret is no token');
+    if (principal.grant === undefined) return new BrokerError('not-allowed', 'the new secret is not a token');
     if (principal.user !== user)
-      return new BrokerError('not-allowed', `the new token is that of user '${principal.user}', not of '${user}'`);
+      return new BrokerError(
+        'not-allowed',
+        `the new token is for user '${principal.user}', but the connection belongs to user '${user}'`,
+      );
     this.info = { ...this.info, principal };
     this.rights.renew(principal);
     const refused = this.rights.vhostRefusal();
@@ -407,7 +410,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     );
     if (reached !== undefined) {
       const seconds = Math.ceil(reached.waitAt(now) / 1_000);
-      const text = `${reached.owner} may publish ${reached.limit} ${reached.unit} a second: try again in ${seconds} s`;
+      const text = `${reached.owner} is limited to publishing ${reached.limit} ${reached.unit} per second: try again in ${seconds} s`;
       return new BrokerError('too-many-requests', text);
     }
     if (passesGate && !isRequest) this.#waitBehindOthers();

@@ -14,7 +14,7 @@ import type { BrokerApi, Principal } from './api.ts';
 import { RequestClient } from './client.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import { bytesOfCopies } from './publish/fan-outs.ts';
-import { alarmed, metadataUnavailable, notStored } from './unavailable.ts';
+import { alarmed, metadataUnavailable, nothingChanged, notStored } from './unavailable.ts';
 
 export interface SharedClientOptions {
   /** Longest wait of a publish for earlier ones to be stored, before it is sent. */
@@ -77,7 +77,7 @@ export class SharedClients {
   async whenFresh(): Promise<void> {
     const until = this.#clock.now() + this.#options.waitMilliseconds;
     while (!this.#cluster.isFresh) {
-      if (this.#clock.now() >= until) throw metadataUnavailable();
+      if (this.#clock.now() >= until) throw metadataUnavailable(nothingChanged);
       await (this.#nextLook ??= new Promise((resolve) =>
         this.#clock.after(freshLookMilliseconds, () => {
           this.#nextLook = null;
@@ -124,7 +124,7 @@ export class SharedClients {
 const crowded = () =>
   new BrokerError(
     'too-many-requests',
-    'nothing was published: the copies of earlier messages are still on their way (sns.window.bytes)',
+    'nothing was published: too many copies of earlier messages are still being stored (sns.window.bytes). Try again',
   );
 
 interface Waiting {

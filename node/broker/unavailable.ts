@@ -4,8 +4,16 @@ import { type CommandReply, type QueueRecord, ResultCode } from '../../cluster/i
 import { BrokerError } from '../base/errors.ts';
 import type { Reply } from '../base/outcome.ts';
 
-export const metadataUnavailable = () =>
-  new BrokerError('unavailable', 'the cluster has no majority of its nodes at the moment');
+/** Values for `effect`, which tells the client what became of a request for a change. Reads and logins have none. */
+export const nothingChanged = '. Nothing was changed';
+export const mayBeApplied = '. The request may or may not have been applied';
+
+export const metadataUnavailable = (effect = '') =>
+  new BrokerError('unavailable', `no quorum: this node cannot reach a majority of the cluster's nodes${effect}`);
+
+/** `what`: a queue or a shard. */
+export const noQuorum = (what: string, effect: string) =>
+  new BrokerError('unavailable', `${what} has no quorum: a majority of its replicas cannot be reached${effect}`);
 
 /** The error for a change that was proposed and not confirmed in time. */
 export class OutcomeUnknown extends BrokerError {
@@ -15,7 +23,7 @@ export class OutcomeUnknown extends BrokerError {
   constructor() {
     super(
       'unavailable',
-      'outcome unknown: no majority of the nodes confirmed the change in time. It may still be applied, so check before you repeat it',
+      'outcome unknown: no quorum of nodes confirmed the change in time. The change may still be applied, so check before you retry',
     );
   }
 }
@@ -34,30 +42,29 @@ export function onResult(reply: Reply<never>, known: NonNullable<CommandReply['l
   return Object.assign(answer, { late });
 }
 
-export const shardUnavailable = (shard: number) =>
-  new BrokerError('unavailable', `shard ${shard} has no majority of its replicas at the moment`);
+export const shardUnavailable = (shard: number, effect = '') => noQuorum(`shard ${shard}`, effect);
 
 /** The error for a purge or a get that has waited too long for messages to come back to their queue. */
 export const notReturned = ({ name, vhost }: QueueRecord) =>
   new BrokerError(
     'unavailable',
-    `a node that does not answer holds messages of queue '${name}' in vhost '${vhost}'; nothing was done, try again`,
+    `some messages of queue '${name}' in vhost '${vhost}' are reserved by a node that is not responding; nothing was changed, try again`,
   );
 
 /** The error for a publish during an alarm, which makes publishers wait. */
-export const alarmed = (alarm: string) => new BrokerError('resource-error', `publishers have to wait: ${alarm}`);
+export const alarmed = (alarm: string) => new BrokerError('resource-error', `publishing is blocked: ${alarm}`);
 
 export const beingRestored = ({ name, vhost }: QueueRecord) =>
   new BrokerError(
     'unavailable',
-    `queue '${name}' in vhost '${vhost}' is being restored: try again when the restore has ended`,
+    `queue '${name}' in vhost '${vhost}' is being restored: try again when the restore has finished`,
   );
 
 /** The error for a publish without a result: the message may be stored all the same. */
 export const notStored = () =>
   new BrokerError(
     'unavailable',
-    'the message was rejected: its queue is full, is being restored, or has no majority of its replicas at the moment',
+    'the message was not confirmed: its queue is full, is being restored, or has no quorum. The message may still have been stored',
   );
 
 export const sessionLost = (): BrokerError =>

@@ -34,7 +34,7 @@ import { takesWhole } from '../publish/home-commit.ts';
 import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
 import { TransactionQuestions } from '../transactions/questions.ts';
-import { metadataUnavailable, OutcomeUnknown } from '../unavailable.ts';
+import { mayBeApplied, metadataUnavailable, OutcomeUnknown } from '../unavailable.ts';
 import { type Drain, type DrainedNode, drain } from './drain.ts';
 import { moveReader, placeOfReader, type ReaderMove } from './reader-moves.ts';
 import { Restoring } from './restoring.ts';
@@ -112,7 +112,7 @@ export class Administration {
   /** Resolves once every node that may route has this node's copy of the metadata. */
   whenVisible(): Promise<void> {
     return new Promise((resolve, reject) =>
-      this.#cluster.whenVisible((isVisible) => (isVisible ? resolve() : reject(metadataUnavailable()))),
+      this.#cluster.whenVisible((isVisible) => (isVisible ? resolve() : reject(metadataUnavailable(mayBeApplied)))),
     );
   }
   hasLeader({ shard }: QueueRecord): boolean {
@@ -169,7 +169,8 @@ export class Administration {
     // Wait for the first user: another one created before it would take its place, and the cluster would have no administrator.
     const isMissing = () => isInForce('tenants', metadata.machineVersion) && !metadata.access.hadUsers;
     for (let waited = 0; isMissing(); waited += lookMilliseconds) {
-      if (waited >= firstUserMilliseconds) throw new BrokerError('unavailable', 'the first user is still being made');
+      if (waited >= firstUserMilliseconds)
+        throw new BrokerError('unavailable', 'the cluster is still creating its first user: try again');
       await new Promise((resolve) => setTimeout(resolve, lookMilliseconds));
     }
     await this.changeAtOnce(by, command, deleted);
@@ -185,7 +186,7 @@ export class Administration {
     const delaysRetries =
       command.kind === 'setPolicy' && Object.keys(command.definition).some((key) => retryKeys.has(key));
     if (delaysRetries && !isInForce('workFeatures', metadata.machineVersion))
-      throw new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay of retries', metadata));
+      throw new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a retry delay', metadata));
     await this.#requireQuorum();
     const result = await new Promise<Parameters<CommandReply>[0]>((resolve) => {
       const reply: CommandReply = (first) => {
@@ -199,7 +200,7 @@ export class Administration {
       this.#cluster.changeMetadata(command, Object.assign(reply, { late }));
     });
     if (result === null) throw new OutcomeUnknown();
-    if (result.code === ResultCode.notFound) throw new BrokerError('not-found', 'it is no longer there');
+    if (result.code === ResultCode.notFound) throw new BrokerError('not-found', 'the object no longer exists');
     if (result.code === ResultCode.refused) throw new BrokerError('precondition-failed', refusalText(result.value));
     this.changes.add(by, command, deleted);
   }
@@ -225,7 +226,7 @@ export class Administration {
     const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
       this.#cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: table }, resolve),
     );
-    if (result === null) throw metadataUnavailable();
+    if (result === null) throw metadataUnavailable(mayBeApplied);
   }
 
   /** Runs an operation as a client of the vhost. When it resolves, every node sees the result. */

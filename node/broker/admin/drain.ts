@@ -122,14 +122,14 @@ async function reasonsAgainst(
   const silent = missing.flatMap((one) => nodes.filter((known) => known.node === one.node && known.up));
   const all: [string, readonly string[]][] = [
     [`${name} still leads`, leads],
-    [`without ${name} too few up-to-date replicas are left of`, dependent],
-    ['no leader is known of', leaderless],
-    ['these nodes did not say what they need:', silent.map((one) => one.name)],
+    [`without ${name}, too few up-to-date replicas would remain for`, dependent],
+    ['there is no known leader for', leaderless],
+    ['these nodes did not report the state of their replicas:', silent.map((one) => one.name)],
   ];
   return all.filter(([, names]) => names.length > 0).map(([text, names]) => `${text} ${[...names].sort().join(', ')}`);
 }
 
 const unansweredText = (name: string, reason: string): string =>
   reason === 'older'
-    ? `${name} runs an earlier version, which cannot be drained: SIGTERM hands its leaderships over, too`
-    : `${name} does not answer (${reason})`;
+    ? `${name} runs an older version that does not support draining: stop it with SIGTERM, which also transfers leadership to other nodes`
+    : `${name} is not responding (${reason})`;

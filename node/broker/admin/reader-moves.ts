@@ -21,7 +21,7 @@ export function placeOfReader(cluster: Cluster, name: string, partition: TopicPa
   return new Promise((resolve, reject) =>
     cluster.streamStatus(partition.group, partition.uid, (status) => {
       if (status !== undefined) resolve(Object.hasOwn(status.places, name) ? status.places[name]! : null);
-      else reject(new BrokerError('unavailable', `stream '${partition.stream}' does not answer: try again`));
+      else reject(new BrokerError('unavailable', `stream '${partition.stream}' is not responding: try again`));
     }),
   );
 }
@@ -41,5 +41,5 @@ export async function moveReader(cluster: Cluster, name: string, moves: readonly
     const stored = await Promise.all(moves.map(({ place }) => placeOfReader(cluster, name, place)));
     if (moves.every(({ offset }, at) => stored[at] === offset)) return;
   }
-  throw new BrokerError('unavailable', `not all places of reader '${name}' were stored in time: try again`);
+  throw new BrokerError('unavailable', `not all offsets of reader '${name}' were stored in time: try again`);
 }

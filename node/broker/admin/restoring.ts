@@ -20,7 +20,7 @@ import {
 import { BrokerError } from '../../base/errors.ts';
 import type { GroupSlot, GroupStore } from '../consumer-groups/api.ts';
 import { keepsGroups } from '../names.ts';
-import { alarmed, metadataUnavailable, shardUnavailable } from '../unavailable.ts';
+import { alarmed, mayBeApplied, metadataUnavailable, shardUnavailable } from '../unavailable.ts';
 
 /** `queue` undefined: the delayed messages that the exchanges of the virtual host keep. */
 export interface RestoreName {
@@ -80,7 +80,7 @@ export class Restoring {
       this.#cluster.changeMetadata(command, done),
     );
     const mustWait = result?.code === ResultCode.refused && result.value === Refusal.noStreamGroup;
-    if (result === null || mustWait) throw metadataUnavailable();
+    if (result === null || mustWait) throw metadataUnavailable(mayBeApplied);
     return result;
   }
 
@@ -109,7 +109,8 @@ export class Restoring {
     const what = `${describe(name)}: `;
     const full = { ...step, series: name.series } as RestoreStep;
     if (record !== undefined && isStream(metadata, record.shard)) {
-      if (full.kind === 'offsets') throw new BrokerError('precondition-failed', 'offsets have a route of their own');
+      if (full.kind === 'offsets')
+        throw new BrokerError('precondition-failed', 'send offsets to POST /api/restore/offsets instead');
       const send = (one: RestoreStep) => asBrokerErrors(restores.step(record.shard, record.uid, one), what);
       const { state, position } = await (full.kind === 'claim' ? this.#claim(record, name, step, send) : send(full));
       const rival = this.#rivalOf(record, name);
@@ -204,13 +205,16 @@ export class Restoring {
     if (slot === 'no-room')
       throw new BrokerError(
         'limit-reached',
-        `${what}the vhost has no room for the streams that keep groups: raise its max-queues`,
+        `${what}cannot create the internal streams that store consumer groups: raise the max-queues limit of the vhost`,
       );
     const offsets = rows.map(([stream, offset, note]) => [this.#known(vhost, stream).uid, offset, note] as const);
     const step = { kind: 'offsets', series: 0, group, protocolType, rows: offsets } as const;
     const { state } = await asBrokerErrors(this.#cluster.restores.step(slot.group, slot.stream, step), what);
     if (state === 'full')
-      throw new BrokerError('limit-reached', `${what}there are too many groups or offsets: delete some`);
+      throw new BrokerError(
+        'limit-reached',
+        `${what}there are too many consumer groups or committed offsets: delete unused groups`,
+      );
   }
 
   /** Sets a counter of a shovel. */
@@ -225,7 +229,8 @@ export class Restoring {
     const result = await new Promise<Parameters<CommandReply>[0]>((done) =>
       this.#cluster.pipe(shard).forward(this, command, [], done),
     );
-    if (result?.code !== ResultCode.ok && result?.code !== ResultCode.outOfOrder) throw shardUnavailable(shard);
+    if (result?.code !== ResultCode.ok && result?.code !== ResultCode.outOfOrder)
+      throw shardUnavailable(shard, mayBeApplied);
     return result.value;
   }
 

@@ -46,7 +46,7 @@ export function consumerTerms(
   if (streamFeature !== undefined)
     return new BrokerError(
       'not-implemented',
-      `${what} is no stream, and only streams have ${streamFeature}`,
+      `${what} is not a stream, and only streams support ${streamFeature}`,
       'channel',
     );
   const { metadata } = broker.cluster;
@@ -86,17 +86,17 @@ export function consumeRefusal(
   if (code === ResultCode.exclusive) return new BrokerError('access-refused', `${what} in exclusive use`);
   if (code === ResultCode.noQueue) return noQueue(queue.vhost, queue.name);
   if (code === ResultCode.rejected) {
-    const text = `${what} has ${options.selectingMax} consumers with a selector: close some, or raise selector.consumers.max`;
+    const text = `${what} has ${options.selectingMax} consumers with a selector, which is the limit: close some, or raise selector.consumers.max`;
     return new BrokerError('precondition-failed', text);
   }
   if (code === ResultCode.inUse) {
-    const text = `the shard of ${what} has no room for more selectors (${options.selectingBytesMax} bytes for a vhost, twice as many for all): close consumers with long ones, or raise selector.shard.bytes.max`;
+    const text = `the shard of ${what} has reached its size limit for selectors (${options.selectingBytesMax} bytes per vhost, twice that in total): close consumers with long selectors, or raise selector.shard.bytes.max`;
     return new BrokerError('precondition-failed', text);
   }
   if (code !== ResultCode.refused) return unavailable(queue);
   const reason =
     selector === undefined
-      ? 'is a stream or has ordered groups, and cannot keep a session'
+      ? 'is a stream or has ordered groups, so it cannot store a persistent session'
       : 'has a single active consumer, which cannot have a selector: declare a queue without x-single-active-consumer';
   return new BrokerError('precondition-failed', `${what} ${reason}`);
 }

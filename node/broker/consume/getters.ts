@@ -15,6 +15,7 @@ import type { CommitContext, Consumer } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { streamRefusal } from '../topology/stream-refusals.ts';
 import { noQueue, queueFor, unavailable } from '../topology/topology.ts';
+import { mayBeApplied } from '../unavailable.ts';
 import { queueTimeout } from './consumer-arguments.ts';
 import type { DeadLetters } from './dead-letters.ts';
 import { toldCounts } from './deliveries.ts';
@@ -76,7 +77,8 @@ export class Getters {
       if (result === null) this.#abandonGetter(getter);
       const got = this.#got;
       this.#got = null;
-      if (result?.code !== ResultCode.leased || got === null) return reply({ ok: false, error: unavailable(queue) });
+      if (result?.code !== ResultCode.leased || got === null)
+        return reply({ ok: false, error: unavailable(queue, mayBeApplied) });
       const { leaseOrdinal, entryIndex, ordinal, redelivered } = got;
       // The channel has closed: no client has seen the message, and it returns with its consumer.
       const isWanted = () => !this.#channel.isClosed;

@@ -49,7 +49,7 @@ export async function peek(
   const { cluster } = session.broker;
   const queue = queueFor(session, 'look at waiting messages', name);
   if (queue instanceof BrokerError) throw queue;
-  const refused = streamRefusal(cluster.metadata, queue, 'looking at waiting messages');
+  const refused = streamRefusal(cluster.metadata, queue, 'browsing messages');
   if (refused !== null) throw refused;
   const found: Peeked[] = [];
   let bytes = 0;
@@ -95,7 +95,10 @@ export function readWaiting(
   const { vhost, name, shard } = queue;
   return new Promise((resolve, reject) => {
     let isWanted = true;
-    const late = new BrokerError('unavailable', `a message of queue '${name}' in vhost '${vhost}' cannot be read now`);
+    const late = new BrokerError(
+      'unavailable',
+      `timed out reading a message from queue '${name}' in vhost '${vhost}': try again`,
+    );
     const timer = setTimeout(() => {
       isWanted = false;
       reject(late);

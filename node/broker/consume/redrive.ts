@@ -7,6 +7,7 @@ import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { streamRefusal } from '../topology/stream-refusals.ts';
 import { noQueue, queueFor, unavailable } from '../topology/topology.ts';
+import { mayBeApplied, nothingChanged } from '../unavailable.ts';
 import { dropLimits, fits, readLoad } from './room.ts';
 
 export function redriveQueue(
@@ -27,7 +28,7 @@ export function redriveQueue(
     return fail(new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a redrive', metadata)));
   const refused = session.rights.refusal('move messages to other queues', 'target', '');
   if (refused !== null) return fail(refused);
-  if (to === name) return fail(new BrokerError('precondition-failed', `the messages are in queue '${name}' already`));
+  if (to === name) return fail(new BrokerError('precondition-failed', `the messages are already in queue '${name}'`));
   const begin = () => ask(session, queue, { queue: queue.uid, to, perSecond }, reply);
   if (to === null) return begin();
   const target = metadata.queue(session.vhost, to);
@@ -36,9 +37,10 @@ export function redriveQueue(
   if (limits === null) return begin();
   readLoad(session, queue, (added) =>
     readLoad(session, target, (present) => {
-      if (added === undefined || present === undefined) return fail(unavailable(added === undefined ? queue : target));
+      if (added === undefined || present === undefined)
+        return fail(unavailable(added === undefined ? queue : target, nothingChanged));
       if (fits(added, present, limits)) return begin();
-      const reason = `the messages do not fit into queue '${to}', which would drop its oldest ones: raise its limit, or set its overflow to reject-publish`;
+      const reason = `the messages do not fit into queue '${to}', which would drop its oldest messages: raise its limit, or set its overflow to reject-publish`;
       fail(new BrokerError('precondition-failed', reason));
     }),
   );
@@ -64,8 +66,8 @@ function ask(
 
 function problemOf(queue: QueueRecord, code: ResultCode | undefined): BrokerError {
   const { vhost, name } = queue;
-  if (code === undefined) return unavailable(queue);
+  if (code === undefined) return unavailable(queue, mayBeApplied);
   if (code === ResultCode.noQueue) return noQueue(vhost, name);
   if (code === ResultCode.empty) return new BrokerError('not-found', `no redrive of queue '${name}' is running`);
-  return new BrokerError('precondition-failed', `a redrive of queue '${name}' in vhost '${vhost}' is running already`);
+  return new BrokerError('precondition-failed', `a redrive of queue '${name}' in vhost '${vhost}' is already running`);
 }

@@ -24,6 +24,7 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { noQueue, queueFor, unavailable } from '../topology/topology.ts';
+import { mayBeApplied } from '../unavailable.ts';
 import { type Handle, readHandle } from './handles.ts';
 
 /** Messages that one request can receive. */
@@ -89,16 +90,22 @@ function lookFirst(
 function receivableQueue(session: SessionContext, request: ReceiveRequest): QueueRecord | BrokerError {
   const { count, leaseMilliseconds } = request;
   if (!isWithin(count, receivedMax))
-    return new BrokerError('precondition-failed', `cannot receive ${count} messages at once: 1 to ${receivedMax} can`);
+    return new BrokerError(
+      'precondition-failed',
+      `cannot receive ${count} messages in one request: the count must be from 1 to ${receivedMax}`,
+    );
   if (!isWithin(leaseMilliseconds, leaseMillisecondsMax))
     return new BrokerError(
       'precondition-failed',
-      `cannot lease messages for ${leaseMilliseconds} ms: 1 to ${leaseMillisecondsMax} ms are possible`,
+      `cannot lease messages for ${leaseMilliseconds} ms: the duration must be from 1 to ${leaseMillisecondsMax} ms`,
     );
   const queue = leasingQueue(session, 'receive messages', request.queue);
   if (queue instanceof BrokerError || queue.arguments['x-single-active-consumer'] !== true) return queue;
   const where = `queue '${queue.name}' in vhost '${queue.vhost}'`;
-  return new BrokerError('resource-locked', `${where} has a single active consumer, which a receive cannot be`);
+  return new BrokerError(
+    'resource-locked',
+    `${where} uses x-single-active-consumer, so it does not support receive requests`,
+  );
 }
 
 const isWithin = (value: number, max: number): boolean => Number.isInteger(value) && value >= 1 && value <= max;
@@ -107,7 +114,7 @@ function leasingQueue(session: SessionContext, operation: QueueOperation, name: 
   const queue = queueFor(session, operation, name);
   const { metadata } = session.broker.cluster;
   if (queue instanceof BrokerError || isInForce('workFeatures', metadata.machineVersion)) return queue;
-  const what = 'receiving messages for a time';
+  const what = 'receiving messages with a lease';
   return new BrokerError('precondition-failed', notYetInForce('workFeatures', what, metadata));
 }
 
@@ -141,7 +148,7 @@ export function extendLease(
   reply: Reply<LeaseOutcome>,
 ): void {
   if (milliseconds !== 0 && !isWithin(milliseconds, leaseMillisecondsMax)) {
-    const text = `cannot extend a lease by ${milliseconds} ms: 0 to ${leaseMillisecondsMax} ms are possible`;
+    const text = `cannot extend a lease by ${milliseconds} ms: the duration must be from 0 to ${leaseMillisecondsMax} ms`;
     return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
   }
   const terms = { operation: SettleOperation.accept, flags: ReceivedFlag.extends, milliseconds };
@@ -195,7 +202,7 @@ function change(
       if (result?.code === ResultCode.noQueue)
         return reply({ ok: false, error: noQueue(queue.vhost, queue.name) }, queue);
       const outcome = result === null ? undefined : outcomes.get(result.code);
-      if (outcome === undefined) reply({ ok: false, error: unavailable(queue) }, queue);
+      if (outcome === undefined) reply({ ok: false, error: unavailable(queue, mayBeApplied) }, queue);
       else reply({ ok: true, value: outcome }, queue);
     });
   });
@@ -210,10 +217,13 @@ const outcomes = new Map<ResultCode, LeaseOutcome>([
 function handleOf({ handle: text }: LeaseName, { vhost, name }: QueueRecord, tag: number): Handle | BrokerError {
   const handle = readHandle(text);
   if (handle === null)
-    return new BrokerError('precondition-failed', 'this is no handle of a received message, or it was damaged');
+    return new BrokerError(
+      'precondition-failed',
+      'the message handle is invalid: use the handle exactly as it was received',
+    );
   if (handle.queue === tag) return handle;
   return new BrokerError(
     'precondition-failed',
-    `the handle is of a message of another queue than '${name}' in vhost '${vhost}'`,
+    `the message handle does not belong to queue '${name}' in vhost '${vhost}'`,
   );
 }

@@ -42,7 +42,10 @@ export function refusalOf(session: SessionContext, key: string, use: EntryUse): 
 function removalError(session: SessionContext, key: string): BrokerError | null {
   const { metadata } = session.broker.cluster;
   if (!isInForce('deletedEntries', metadata.machineVersion))
-    return new BrokerError('unavailable', notYetInForce('deletedEntries', 'the deletion of single entries', metadata));
+    return new BrokerError(
+      'unavailable',
+      notYetInForce('deletedEntries', 'deleting individual stream entries', metadata),
+    );
   if (!namesStream(session, key) || isRedisStream(session, metadata.queue(session.vhost, key)!)) return null;
   return new BrokerError(
     'precondition-failed',
@@ -54,12 +57,12 @@ function removalError(session: SessionContext, key: string): BrokerError | null 
 export function findStream(session: SessionContext, key: string, use: EntryUse): QueueRecord | BrokerError | null {
   const { metadata } = session.broker.cluster;
   if (!isInForce('entries', metadata.machineVersion))
-    return new BrokerError('unavailable', notYetInForce('entries', 'a stream of Redis', metadata));
+    return new BrokerError('unavailable', notYetInForce('entries', 'a Redis stream', metadata));
   const refused = session.lateRefusal() ?? refusalOf(session, key, use);
   const queue = metadata.queue(session.vhost, key);
   if (refused !== null || queue === undefined) return refused;
   if (!isStream(metadata, queue.shard))
-    return wrongType(key, 'a queue, or a list that was emptied lately: give the stream another name');
+    return wrongType(key, 'a queue, or a recently emptied list: use another key for the stream');
   return (use === 'delete' ? foreignStreamError(session, key) : null) ?? queue;
 }
 

@@ -24,7 +24,10 @@ const timedAhead = 1_024;
 const lengthOf = (spans: readonly Span[]): number => spans.reduce((sum, [first, next]) => sum + next - first, 0);
 
 const late = ({ name }: QueueRecord): BrokerError =>
-  new BrokerError('unavailable', `entries of '${name}' were not read in time: no node with its records answers`);
+  new BrokerError(
+    'unavailable',
+    `timed out reading entries from stream '${name}': no node that stores them is responding`,
+  );
 
 export class Records {
   readonly #session: SessionContext;

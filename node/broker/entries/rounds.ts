@@ -19,7 +19,7 @@ import { ListCounts } from '../lists/counts.ts';
 import { namesStream } from '../lists/keys.ts';
 import { LockProbe } from '../lists/probe.ts';
 import { unavailable } from '../topology/topology.ts';
-import { alarmed, beingRestored } from '../unavailable.ts';
+import { alarmed, beingRestored, mayBeApplied, nothingChanged } from '../unavailable.ts';
 import type { EntryUse, NewEntry, Steps } from './api.ts';
 import { findStream, makeStream, refusalOf } from './keys.ts';
 
@@ -192,7 +192,7 @@ export class Rounds {
         };
         if (stream === null || stream instanceof BrokerError) return end(stream);
         const reply: CommandReply = (result) => {
-          if (result === null) end(unavailable(stream));
+          if (result === null) end(unavailable(stream, mayBeApplied));
           else end(result.code === ResultCode.restoring ? beingRestored(stream) : { stream, result });
         };
         const pipe = session.broker.cluster.pipe(stream.shard);
@@ -230,7 +230,9 @@ export class Rounds {
     if (uid !== undefined && uid !== stream.uid) return null;
     const alarm = entry === undefined ? null : (cluster.alarm ?? cluster.streamsAlarm(stream.shard));
     if (alarm !== null) return alarmed(alarm);
-    return (entry ?? operation) !== undefined && cluster.pipe(stream.shard).isStalled ? unavailable(stream) : stream;
+    return (entry ?? operation) !== undefined && cluster.pipe(stream.shard).isStalled
+      ? unavailable(stream, nothingChanged)
+      : stream;
   }
 
   #publish(pipe: Pipe, stream: QueueRecord, entry: NewEntry, reply: CommandReply): void {
@@ -272,5 +274,5 @@ export const stopsTransaction = ({ entry, use }: Job, { code }: BrokerError): bo
 const busy = (key: string): BrokerError =>
   new BrokerError(
     'unavailable',
-    `the stream '${key}' is being deleted, or a transaction has locked it; nothing was done, try again`,
+    `the stream '${key}' is being deleted, or a transaction has locked it; nothing was changed, try again`,
   );

@@ -160,7 +160,7 @@ export class SessionEntries implements BrokerEntries {
       if (job.steps?.planned !== undefined && (answer.obstacle === 'untimed' || answer.obstacle === 'again'))
         throw new BrokerError(
           'limit-reached',
-          'this command did not fit into its transaction, and did nothing: send it alone',
+          'this command did not fit into its transaction and was not executed: send it outside of MULTI',
         );
       if (answer.obstacle === 'untimed' && operation.kind === 'deliver') {
         const earlier: KnownTimes | undefined = operation.times;
@@ -173,7 +173,7 @@ export class SessionEntries implements BrokerEntries {
         operation = { ...operation, isRetried: true };
       } else throw errorOf(job.key, answer, limits);
     }
-    const error = new BrokerError('unavailable', `the stream '${job.key}' is busy; nothing was done, try again`);
+    const error = new BrokerError('unavailable', `the stream '${job.key}' is busy; nothing was changed, try again`);
     if (job.steps !== null) job.steps.error ??= error;
     throw error;
   }
@@ -199,15 +199,15 @@ export class SessionEntries implements BrokerEntries {
 
 function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }: GroupLimits): BrokerError {
   if (obstacle.obstacle === 'compacted') return wrongType(key, 'a compacted stream');
-  if (obstacle.obstacle === 'transactional') return wrongType(key, "a stream with Kafka's transactions");
+  if (obstacle.obstacle === 'transactional') return wrongType(key, 'a stream that is used in Kafka transactions');
   if (obstacle.obstacle !== 'full')
-    return new BrokerError('content-too-large', 'the answer would be too long: ask for fewer');
+    return new BrokerError('content-too-large', 'the reply would be too large: request fewer entries');
   const texts = {
-    groups: `the stream '${key}' has ${groups} consumer groups (redis.groups.max)`,
-    consumers: `this group of '${key}' has ${consumers} consumers with pending entries (redis.consumers.max)`,
-    pending: `this group of '${key}' has ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
-    deleted: `the stream '${key}' has ${deletedRunsMax} gaps of deleted entries: delete the entries between these gaps, or trim the stream with XTRIM`,
-    all: `the streams beside '${key}' have too many groups, consumers, pending entries and gaps of deleted entries together: acknowledge, trim or delete some`,
+    groups: `the stream '${key}' has reached the limit of ${groups} consumer groups (redis.groups.max)`,
+    consumers: `this consumer group of stream '${key}' has reached the limit of ${consumers} consumers with pending entries (redis.consumers.max)`,
+    pending: `this consumer group of stream '${key}' has reached the limit of ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
+    deleted: `the stream '${key}' has reached the limit of ${deletedRunsMax} gaps left by deleted entries: delete the entries between these gaps, or trim the stream with XTRIM`,
+    all: `the streams in the same Raft group as '${key}' have too many consumer groups, consumers, pending entries and gaps left by deleted entries in total: acknowledge entries, trim streams, or delete unused groups`,
   };
   return new BrokerError('limit-reached', texts[obstacle.of]);
 }

@@ -13,7 +13,7 @@ import { publicationOf } from '../../message/outgoing.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { unavailable } from '../topology/topology.ts';
-import { beingRestored } from '../unavailable.ts';
+import { beingRestored, mayBeApplied } from '../unavailable.ts';
 import type { Planned, Steps } from './api.ts';
 import { fitsOneWrite, type PlacedStep, type Result } from './commits.ts';
 import { type PlannedDelivery, planDeliveries, type StreamReader } from './deliveries.ts';
@@ -90,12 +90,12 @@ export async function commitTransaction(
     if (outcome === 'tooManyGaps')
       throw new BrokerError(
         'precondition-failed',
-        `the reads of the transaction could pass more than ${transactionRunsMax} gaps of deleted entries, so nothing was done: send them outside of MULTI, or read from - or + with COUNT`,
+        `the reads in the transaction could cross more than ${transactionRunsMax} gaps left by deleted entries, so nothing was changed: send the reads outside of MULTI, or read from - or + with COUNT`,
       );
     if (outcome !== 'sent')
       throw new BrokerError(
         'unavailable',
-        'a stream of the transaction is busy or unreachable; nothing was done, try again',
+        'a stream in the transaction is busy or unreachable; nothing was changed, try again',
       );
     for (const { steps, jobs: own } of commands) {
       const planned = (steps.planned = new PlannedResults());
@@ -106,7 +106,7 @@ export async function commitTransaction(
         const result = results.get(job) ?? null;
         if (job.entry !== undefined && result?.code !== ResultCode.noQueue)
           rounds.countAdded(stream, job.entry, result);
-        if (result === null) throw unavailable(stream);
+        if (result === null) throw unavailable(stream, mayBeApplied);
         if (result.code === ResultCode.restoring) throw beingRestored(stream);
         // The stream was deleted during the commit. The command then tries again, as if it came after the deletion.
         if (result.code !== ResultCode.noQueue) planned.results.push({ job, done: { stream, result } });

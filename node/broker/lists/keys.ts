@@ -133,7 +133,7 @@ export function refusalOf(session: SessionContext, request: ListRequest): Broker
     if (refused !== null) return refused;
   }
   if (kind === 'expire' && namesStream(session, keys[0]!)) return streamTimeoutError(keys[0]!);
-  if (kind === 'expire') return subscriptionError(session, keys[0]!, 'cannot have a timeout');
+  if (kind === 'expire') return subscriptionError(session, keys[0]!, 'cannot be given an expiration');
   return kind === 'delete' ? subscriptionError(session, keys[0]!, 'was not deleted') : null;
 }
 
@@ -181,7 +181,7 @@ export function locate(
   if (!isInForce('lists', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('lists', 'a list', metadata));
   if (!isInForce('keyTimeouts', metadata.machineVersion) && requests.some(({ kind }) => isTimeoutKind(kind)))
-    return new BrokerError('unavailable', notYetInForce('keyTimeouts', 'the timeout of a key', metadata));
+    return new BrokerError('unavailable', notYetInForce('keyTimeouts', 'key expiration', metadata));
   const first = requests[0]?.kind;
   if (first === 'lockNames' && !isInForce('flushes', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('flushes', 'FLUSHDB', metadata));
@@ -242,13 +242,13 @@ export function deleteStream(session: SessionContext, name: string, reply: Reply
 export const apartFromLock = (lock: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `'${lock}' is a lock, and a queue of the command is in another shard: see the manual, Redis`,
+    `'${lock}' is a lock, and another key in the command is a queue in a different shard: see the Redis page of the manual`,
   );
 
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `the keys '${one}' and '${other}' are in different shards: see the manual, Redis. Other protocols must declare their lists with the argument ${listArgument}`,
+    `the keys '${one}' and '${other}' are in different shards. Clients of other protocols must declare queues that are used as lists with the argument ${listArgument}: see the Redis page of the manual`,
   );
 
 /** Deletes the queue of an unused list early, so that it can be made in another shard. `done` gets false if it stays. */

@@ -25,12 +25,15 @@ export const ownKeysMax = 8;
 export const timerMillisecondsMax = 86_400_000;
 
 export const tooManyWait = ({ waitingMax }: { readonly waitingMax: number }): BrokerError =>
-  new BrokerError('too-many-requests', `${waitingMax} clients of this process wait already (redis.waiting.max)`);
+  new BrokerError(
+    'too-many-requests',
+    `this server process has reached the limit of ${waitingMax} blocked clients (redis.waiting.max)`,
+  );
 
 export const tooManyKeys = ({ watchedMax }: { readonly watchedMax: number }): BrokerError =>
   new BrokerError(
     'too-many-requests',
-    `the clients of this process may watch or wait for ${watchedMax} keys (redis.watched.keys.max)`,
+    `the clients of this server process can watch or block on at most ${watchedMax} keys in total (redis.watched.keys.max)`,
   );
 
 export class Links {

@@ -258,14 +258,14 @@ const typeOf = (length: number): number =>
   length === lockLength ? KeyType.string : length > 0 ? KeyType.list : KeyType.none;
 
 const crowded = (locksMax: number): BrokerError =>
-  new BrokerError('limit-reached', `this database has ${locksMax} locks (redis.locks.max)`);
+  new BrokerError('limit-reached', `this database has reached the limit of ${locksMax} locks (redis.locks.max)`);
 
 const unfit =
-  'a queue with ordered groups, declared priorities, a time to live of 0, a single active consumer or an exclusive one';
+  'a queue with ordered groups, declared priorities, a message TTL of 0, a single active consumer or an exclusive consumer';
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `other protocols have filled the list '${key}', and no pop or push has decided whether its right end has the oldest or the newest element. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+    `the list '${key}' was filled through other protocols, and no pop or push has yet determined whether its oldest element is on the left or the right. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
   );
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
@@ -275,19 +275,19 @@ const trimsBack = (key: string): BrokerError =>
 const reversed = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}', which other protocols fill, has been reversed since a client read it: its oldest element is now on the right. Nothing was removed. Read the list again, or repeat the command to take the newest elements`,
+    `the list '${key}', which other protocols fill, has been reversed since a client read it: its oldest element is now on the right. Nothing was removed. Read the list again, or repeat the command to remove the newest elements`,
   );
 const tooMuch =
-  'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';
+  'the request would take too long, so nothing was changed: use fewer searches of long lists in one transaction. If the list has a million requeued or high-priority messages, consume them over AMQP first';
 
 const full = (key: string): BrokerError =>
   new BrokerError(
     'limit-reached',
-    `the list '${key}' is full (max-length or max-length-bytes), or is being restored: nothing was done`,
+    `the list '${key}' is full (max-length or max-length-bytes), or is being restored: nothing was changed`,
   );
 
 const tooLong = (elementsMax: number): BrokerError =>
   new BrokerError(
     'content-too-large',
-    `the answer would have more than ${elementsMax} elements (redis.reply.elements.max), or other clients have not read their long answers: ask for fewer`,
+    `the reply would have more than ${elementsMax} elements (redis.reply.elements.max), or other clients have not yet read their large replies: request fewer elements`,
   );

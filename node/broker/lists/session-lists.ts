@@ -10,7 +10,7 @@ import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { databaseShard } from '../topology/list-queues.ts';
-import { shardUnavailable } from '../unavailable.ts';
+import { mayBeApplied, shardUnavailable } from '../unavailable.ts';
 import {
   type BrokerLists,
   KeyType,
@@ -231,7 +231,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       else if (location.unlocked.length > 0 && this.#probed !== first) this.#probeLocks(location.unlocked);
       else if (location.missing.length > 0) this.#makeLists(location);
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
-        this.#fail(1, shardUnavailable(location.shard));
+        this.#fail(1, shardUnavailable(location.shard, mayBeApplied));
       else this.#send(location.shard, this.#nextTransactions(location.shard));
     } else if (location.code === 'wrong-type' && requests.every((one) => this.isOfStream(one)))
       this.#askStreams(requests);
@@ -383,7 +383,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const json = JSON.stringify(command);
     if (Buffer.byteLength(json) > commandBytesMax) {
       if (transactions.length > 1) return this.#send(shard, transactions.slice(0, transactions.length >> 1));
-      const text = `nothing was done: without their values, the keys and commands take more than ${commandBytesMax} bytes. Send fewer at a time`;
+      const text = `nothing was changed: the keys and commands exceed ${commandBytesMax} bytes, not counting values. Send fewer keys or commands at a time`;
       this.#probe = null;
       return this.#fail(1, new BrokerError('content-too-large', text));
     }
@@ -462,7 +462,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const goOn = this.#pause(stop?.kind === 'unknown' ? transactions.length - done : 1);
     if (stop?.kind === 'unknown') {
       this.#retire(link);
-      return goOn(stop.error ?? shardUnavailable(link.shard));
+      return goOn(stop.error ?? shardUnavailable(link.shard, mayBeApplied));
     }
     if (stop?.kind === 'woken' && this.#isOver(this.#waiting[0]!)) this.#fail(1, null);
     if (stop?.kind === 'again') this.#retry(goOn);
@@ -480,7 +480,10 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const { clock, options } = this.session.broker;
     this.#retriesEnd ??= clock.now() + options.lists.deadlineMilliseconds;
     if (clock.now() < this.#retriesEnd) return null;
-    return new BrokerError('unavailable', 'lists are busy, or being made or deleted; nothing was done, try again');
+    return new BrokerError(
+      'unavailable',
+      'the lists are busy, or are being created or deleted; nothing was changed, try again',
+    );
   }
 
   /** Answers the first transactions without their shard. */
@@ -525,7 +528,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const { options, links } = this.session.broker;
     const { keysMax, watchedMax } = options.lists;
     if (transaction.requests[0]!.kind === 'watch' && this.#watchedKeys + added > keysMax)
-      return new BrokerError('too-many-requests', `a connection may watch ${keysMax} keys (redis.keys.max)`);
+      return new BrokerError('too-many-requests', `a connection can watch at most ${keysMax} keys (redis.keys.max)`);
     if (this.#watchedKeys + added <= ownKeysMax || links.watchedKeys + added <= watchedMax) return null;
     return tooManyKeys(options.lists);
   }

@@ -40,7 +40,8 @@ export const attributesIn = (value: unknown): Attributes =>
 /** Throws for the first fault. */
 export function checkAttributes(attributes: Attributes): void {
   const unknown = Object.keys(attributes).find((name) => !names.includes(name));
-  if (unknown !== undefined) throw invalid(`AttributeName: ${unknown} is unknown; there are ${names.join(', ')}`);
+  if (unknown !== undefined)
+    throw invalid(`AttributeName: ${unknown} is unknown; the valid names are ${names.join(', ')}`);
   readTerms(attributes);
   filterOf(attributes);
 }
@@ -88,7 +89,7 @@ export function readTerms(attributes: Attributes, topicPolicy?: string): Subscri
       (typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most)
     )
       return value;
-    throw invalid(`DeliveryPolicy: ${name} must be a whole number from ${least} to ${most}`);
+    throw invalid(`DeliveryPolicy: ${name} must be an integer from ${least} to ${most}`);
   };
   const retries = number('healthyRetryPolicy', 'numRetries', 0, 100);
   const min = number('healthyRetryPolicy', 'minDelayTarget', 1, 3_600);
@@ -96,7 +97,7 @@ export function readTerms(attributes: Attributes, topicPolicy?: string): Subscri
   const rate = number('throttlePolicy', 'maxReceivesPerSecond', 1, 2 ** 31);
   const contentType = fieldOf(delivery.requestPolicy, 'headerContentType') ?? 'text/plain; charset=UTF-8';
   if (typeof contentType !== 'string' || !/^[\w.+-]{1,40}\/[ -~]{1,80}$/.test(contentType))
-    throw invalid('DeliveryPolicy: headerContentType must be a type such as application/json');
+    throw invalid('DeliveryPolicy: headerContentType must be a media type such as application/json');
   const deadLetters = deadLetterArn(attributes);
   const push = {
     ...(retries !== undefined && { tries: retries + 1 }),

@@ -13,7 +13,7 @@ import { BrokerError } from '../../base/errors.ts';
 import { composeMessage } from '../../message/outgoing.ts';
 import type { Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
-import { beingRestored, notStored, shardUnavailable } from '../unavailable.ts';
+import { beingRestored, nothingChanged, notStored, shardUnavailable } from '../unavailable.ts';
 import type { Copy, FanOutRequest } from './api.ts';
 import { newMessage, steadyShard, type Targets } from './publishing.ts';
 import { heldAmong } from './room.ts';
@@ -79,7 +79,7 @@ const busiestOf = (metadata: MetadataView, targets: Targets): number | undefined
     .sort((a, b) => b.queues.length - a.queues.length)[0]?.shard;
 
 function obstacleTo({ broker, session }: CommitContext, targets: Targets, home: number): BrokerError | null {
-  if (targets.length > 0 && broker.cluster.pipe(home).isStalled) return shardUnavailable(home);
+  if (targets.length > 0 && broker.cluster.pipe(home).isStalled) return shardUnavailable(home, nothingChanged);
   const held = heldAmong(broker.cluster.metadata, targets);
   if (held !== undefined) return beingRestored(held);
   const stop = session.stopByAlarm(targets, 0);
@@ -125,7 +125,7 @@ function encode(
     if (!cluster.pipe(home).takesWhole(bytes, messages.push(message)))
       return new BrokerError(
         'precondition-failed',
-        'nothing was published, because the copies for the subscriptions do not fit into one entry: send smaller attributes, or raise publish.batch.bytes.max',
+        'nothing was published, because the copies for the subscriptions do not fit into one Raft log entry: send smaller attributes, or raise publish.batch.bytes.max',
       );
   }
   return { command: { heads: heads.map(({ length }) => length), copies: routes }, heads, messages };

@@ -15,7 +15,7 @@ export function select(
     const bytesMax = selectedBytesMax(whole.route);
     if (properties.length <= bytesMax)
       return { ...whole, route: selectRoute(whole.route, properties, info.clientId), publishes: 0 };
-    const text = `the message has ${properties.length} bytes of properties, and the selectors of its subscribers allow ${bytesMax}: move data into the body`;
+    const text = `the message has ${properties.length} bytes of properties, but the selectors of its subscribers can evaluate at most ${bytesMax} bytes: move data into the body`;
     return new BrokerError('precondition-failed', text);
   });
 }

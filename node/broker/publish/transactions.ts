@@ -11,7 +11,7 @@ import type { CommitContext } from '../context.ts';
 import { generatedPrefix } from '../names.ts';
 import type { RouteTally } from '../tallies.ts';
 import { noQueue } from '../topology/topology.ts';
-import { beingRestored, shardUnavailable } from '../unavailable.ts';
+import { beingRestored, nothingChanged, shardUnavailable } from '../unavailable.ts';
 import { commitDirectly, needsNoCommit, type Share } from './direct-commit.ts';
 import { carriedRoutes, commitInHome, homeOf, isTooLargeForStream, type RoutedPublish } from './home-commit.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
@@ -98,7 +98,7 @@ export function commit(
     settled.set(shard, share.settlements);
   }
   for (const shard of shares.keys())
-    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
+    if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard, nothingChanged) });
   for (const tally of tallies) if (tally.publishes++ === 0) channel.broker.tallies.listRoute(tally);
   for (const { publication, properties, body } of unroutable) {
     channel.countUnroutable(publication);
@@ -156,11 +156,11 @@ function problemOf(code: ResultCode | BrokerError | undefined, publishes: readon
     return notCommitted(`a large transaction needs twice its size on disk, and ${code.detail}`);
   // The machine has one code for both causes of a refusal.
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
-    ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'
+    ? ', or it cannot store more deduplication ids: try again later, or shorten its x-deduplication-window'
     : '';
-  if (code === ResultCode.rejected) return notCommitted(`a queue is full and refuses a message${otherCause}`);
+  if (code === ResultCode.rejected) return notCommitted(`a queue is full and rejected a message${otherCause}`);
   if (code === ResultCode.lost) return notCommitted('a queue with messages to acknowledge was deleted');
-  return notCommitted('a shard of the transaction has not answered: try again');
+  return notCommitted('a shard in the transaction did not respond: try again');
 }
 
 function shareOf(shares: Map<number, Share>, shard: number): Share {

@@ -95,5 +95,5 @@ function advance(pending: Pending, count: number): void {
 const queueFull = () =>
   new BrokerError(
     'limit-reached',
-    'a queue that is bound to the channel is full; subscribers and other queues have the message',
+    'a queue that is bound to the channel is full; the message was still delivered to subscribers and other queues',
   );

@@ -161,7 +161,10 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   #limitRefusal(hub: Hub, keys: readonly string[]): BrokerError | null {
     const { subscriptionsMax, patternsMax } = this.#session.broker.options.pubSub;
     const beyond = (what: string) =>
-      new BrokerError('too-many-requests', `the clients of this process and virtual host may have ${what}`);
+      new BrokerError(
+        'too-many-requests',
+        `the clients of one virtual host on this server process are limited to ${what}`,
+      );
     const { channels } = hub;
     if (
       keys.length > 0 &&
@@ -173,7 +176,9 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     for (const key of keys)
       if (key[0] === ChannelKind.pattern && channels.countOf(key) === 0) weight += globWeight(key);
     if (weight <= patternsMax) return null;
-    return beyond(`${patternsMax} patterns, and fewer with [ or several * (redis.patterns.max)`);
+    return beyond(
+      `${patternsMax} patterns, or fewer if the patterns contain [ or more than one * (redis.patterns.max)`,
+    );
   }
 
   unsubscribe(kind: ChannelKind, name: string): void {

@@ -60,10 +60,13 @@ export class Surveys {
     if (missing.some(({ reason }) => reason === 'tooLarge'))
       return new BrokerError(
         'content-too-large',
-        'the names are too many (question.answer.bytes.max): give a narrower pattern',
+        'there are too many channel names to return (question.answer.bytes.max): use a more specific pattern',
       );
     if (all.some(({ isWhole }) => !isWhole) || missing.some(({ reason }) => reason === 'slow' || reason === 'failed'))
-      return new BrokerError('unavailable', 'a process has not told its subscribers in time (question.milliseconds)');
+      return new BrokerError(
+        'unavailable',
+        'a server process did not report its subscribers in time (question.milliseconds)',
+      );
     return all.map(({ values }) => values);
   }
 }

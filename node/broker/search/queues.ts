@@ -112,6 +112,6 @@ async function pageOf(
   if (page !== null) return page as WaitingPage;
   throw new BrokerError(
     'unavailable',
-    `no replica of queue '${queue.name}' in vhost '${queue.vhost}' answers a search: try again, or upgrade nodes that run an older release`,
+    `no replica of queue '${queue.name}' in vhost '${queue.vhost}' responded to the search: try again, or upgrade nodes that run an older release`,
   );
 }

@@ -19,14 +19,14 @@ export async function search(session: SessionContext, request: SearchRequest): P
   // Other protocols see these as headers, and the search takes them for fields of a record.
   if (header === keyHeader || header === timeHeader) {
     const instead = header === keyHeader ? 'key' : 'since and until';
-    throw new BrokerError('precondition-failed', `${header} is no header of a record: search by ${instead}`);
+    throw new BrokerError('precondition-failed', `${header} is not a record header: search by ${instead} instead`);
   }
   const partitions = kind === 'queue' ? [{ number: 0, stream: { name } }] : partitionsOf(session, name);
   const queues = partitions.map(({ stream }) => readableQueue(session, stream.name));
   if (from.uid !== 0 && from.uid !== queues[from.partition]?.uid)
     throw new BrokerError(
       'precondition-failed',
-      `the cursor is of another ${kind}, or ${kind} '${name}' was deleted since: search again without a cursor`,
+      `the cursor belongs to another ${kind}, or ${kind} '${name}' was deleted after the search began: search again without a cursor`,
     );
   note(session, { event: 'readMessages', object: name, result: 'ok', isFrequent: true });
   const step = new Step(session, request);

@@ -25,7 +25,7 @@ export function readFilter(table: Arguments): StreamFilter | null | string {
   if (filter === undefined) return null;
   const values = isList(filter) ? filter : [filter];
   if (values.length === 0 || values.some((value) => typeof value !== 'string'))
-    return `'${filterArgument}' must be a text, or a list of texts`;
+    return `'${filterArgument}' must be a string or a list of strings`;
   return { values: new Set(values), matchesUnfiltered };
 }
 

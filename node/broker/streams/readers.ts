@@ -227,20 +227,20 @@ function readWanted(
   if (prefetch === 0 && channelLimit === 0)
     return new BrokerError(
       'precondition-failed',
-      `consumer prefetch count is not set for '${what}': a reader of a stream needs one (basic.qos)`,
+      `consumer prefetch count is not set for '${what}': a stream consumer must set one (basic.qos)`,
     );
   if (table['x-priority'] !== undefined) return misplacedArgument('x-priority', what, queue.arguments);
   const invalid = (name: string, problem: string) =>
     new BrokerError('precondition-failed', `invalid arg '${name}' for ${what}: ${problem}`);
   const { [offsetArgument]: offset = 'next' } = table;
   const start = readOffset(offset, now);
-  if (start === null) return invalid(offsetArgument, `${JSON.stringify(offset)} is none of ${offsetsAllowed}`);
+  if (start === null) return invalid(offsetArgument, `got ${JSON.stringify(offset)}, expected ${offsetsAllowed}`);
   const filter = readFilter(table);
   if (typeof filter === 'string') return invalid('x-stream-filter', filter);
   const isTracked = readTracking(table);
   if (isTracked === null) return invalid(trackingArgument, 'it must be true or false');
   if (isTracked && (tag.startsWith(generatedTag) || Buffer.byteLength(tag) > nameBytesMax))
-    return invalid(trackingArgument, 'the place is kept by the consumer tag, so the consumer needs a tag of its own');
+    return invalid(trackingArgument, 'the offset is stored under the consumer tag, so the client must choose the tag');
   return { start, filter, name: isTracked ? tag : null };
 }
 

@@ -109,5 +109,5 @@ function streamNamed(session: SessionContext, name: string): QueueRecord | Broke
   const queue = queueFor(session, 'look at waiting messages', name);
   if (queue instanceof BrokerError || isStream(session.broker.cluster.metadata, queue.shard)) return queue;
   const where = `queue '${name}' in vhost '${session.vhost}'`;
-  return new BrokerError('precondition-failed', `${where} is no stream, so its messages have no offsets`);
+  return new BrokerError('precondition-failed', `${where} is not a stream, so its messages have no offsets`);
 }

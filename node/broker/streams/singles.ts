@@ -93,7 +93,10 @@ function single(scan: RecordScan, time: Int64, { queue, limits, propertiesBytesM
   const headers = readHeaders(encoded, limits.recordHeadersMax);
   const omitted = scan.headerCount - headers.length;
   if (omitted > 0)
-    headers.push([problemHeader, Buffer.from(`${omitted} headers are damaged, or beyond kafka.record.headers.max`)]);
+    headers.push([
+      problemHeader,
+      Buffer.from(`headers omitted because they are corrupt or exceed kafka.record.headers.max: ${omitted}`),
+    ]);
   // No spreading: each message would get a shape of its own, which is ten times slower to read.
   const { payload, keyStart, propertiesStart, bodyStart, bodyEnd, before } = messageOf(
     { time, key, value, headers },
@@ -106,7 +109,7 @@ function single(scan: RecordScan, time: Int64, { queue, limits, propertiesBytesM
 /** An earlier release has stored a damaged batch, or the limit was lowered since. Its reader gets the bytes, and hears why. */
 function unreadable(queue: string, body: Buffer): MessageView {
   const key = Buffer.concat([encodeShortString(''), encodeShortString(queue)]);
-  const problem = 'the batch cannot be unpacked: it is damaged, or larger than kafka.unpacked.bytes.max';
+  const problem = 'the record batch cannot be decompressed: it is corrupt, or larger than kafka.unpacked.bytes.max';
   const properties = encodeProperties({ headers: { [problemHeader]: problem } });
   const payload = Buffer.concat([key, properties, body]);
   const bodyStart = key.length + properties.length;

@@ -258,7 +258,10 @@ export class Hub implements ChannelContext {
   /** Messages were dropped. STOMP and Redis clients expect every message while they are connected. */
   #missed(): void {
     if (this.#strict.size === 0) return;
-    const error = new BrokerError('connection-forced', 'this node was too slow, and has missed published messages');
+    const error = new BrokerError(
+      'connection-forced',
+      'this node fell behind and missed published messages: reconnect and subscribe again',
+    );
     for (const subscriber of [...this.#strict]) {
       this.unsubscribeAll(subscriber);
       subscriber.end(error);
@@ -355,7 +358,10 @@ export class Hub implements ChannelContext {
     if (cluster.incarnation === this.session.incarnation)
       cluster.changeMetadata({ kind: 'deleteExclusive', owner: this.session }, () => {});
     for (const begin of this.#waiting.splice(0)) begin();
-    const error = new BrokerError('connection-forced', `the broadcasts of vhost '${this.#vhost}' have ended here`);
+    const error = new BrokerError(
+      'connection-forced',
+      `this node has stopped delivering messages to subscribers in vhost '${this.#vhost}'`,
+    );
     for (const subscriber of subscribers) subscriber.end(error);
   }
 

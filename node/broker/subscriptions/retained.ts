@@ -28,7 +28,7 @@ import { noCutoff } from '../names.ts';
 import { repeatKeyOf } from '../publish/extras.ts';
 import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
-import { beingRestored, metadataUnavailable } from '../unavailable.ts';
+import { beingRestored, mayBeApplied, metadataUnavailable, nothingChanged } from '../unavailable.ts';
 import type { RetainedPage } from './api.ts';
 import { deletionMarkerOf } from './retained-deletions.ts';
 import { deliverImported } from './retained-imports.ts';
@@ -38,7 +38,10 @@ const question = 'last values';
 const pageBytes = 64 * 1024;
 /** A message that is this many times smaller than its entry is copied, so that a page keeps little else in memory. */
 const copiedRatio = 4;
-const superseded = new BrokerError('precondition-failed', 'a client has retained a newer message, or deleted it');
+const superseded = new BrokerError(
+  'precondition-failed',
+  'a client has already replaced or cleared the retained message of this topic',
+);
 const tooManyDeletions = new BrokerError(
   'precondition-failed',
   'during the migration, clients have cleared more topics than retained.messages.max, so Warren cannot tell whether they cleared this one. Publish the message to Warren if it is still needed; after a rehearsal, purge amq.retained',
@@ -100,7 +103,7 @@ export class Retained {
     const stop = session.stopByAlarm([queue], request.bodyBytes);
     if (stop === 'held') return whenFresh(session, reply, () => this.#store(queue, request, extras, reply));
     const pipe = cluster.pipe(queue.shard);
-    if (stop !== null || pipe.isStalled) return reply({ ok: false, error: stop ?? unavailable(queue) });
+    if (stop !== null || pipe.isStalled) return reply({ ok: false, error: stop ?? unavailable(queue, nothingChanged) });
     let error: BrokerError | null = null;
     const target: ConfirmTarget = {
       refused: (_tag, code) => {
@@ -114,7 +117,9 @@ export class Retained {
       },
       confirmed: (_first, _last, ok) =>
         reply(
-          ok && error === null ? { ok: true, value: undefined } : { ok: false, error: error ?? unavailable(queue) },
+          ok && error === null
+            ? { ok: true, value: undefined }
+            : { ok: false, error: error ?? unavailable(queue, mayBeApplied) },
         ),
     };
     pipe.publish(
@@ -142,12 +147,12 @@ export class Retained {
       // A reader may ask for page after page, and other clients need their turns.
       if (known?.group === group) return clock.nextTurn(() => read(known.after));
       const pipe = cluster.pipe(group);
-      if (pipe.isStalled) return reply({ ok: false, error: unavailable(queue) });
+      if (pipe.isStalled) return reply({ ok: false, error: unavailable(queue, nothingChanged) });
       const after = { node: session.id.node, incarnation: session.id.incarnation, sequence: 0 };
       this.#after = { group, after };
       pipe.whenUpToDate(session, (result) => {
         if (result === null) this.refresh();
-        if (result === null) return reply({ ok: false, error: unavailable(queue) });
+        if (result === null) return reply({ ok: false, error: unavailable(queue, mayBeApplied) });
         after.sequence = pipe.appliedSequence;
         clock.nextTurn(() => read(after));
       });
@@ -205,7 +210,7 @@ export class Retained {
 export const tooManyRetained = (vhost: string, most: number): BrokerError =>
   new BrokerError(
     'limit-reached',
-    `vhost '${vhost}' has ${most} retained messages: delete some by retaining an empty message, or raise retained.messages.max`,
+    `vhost '${vhost}' has reached the limit of ${most} retained messages: clear some by publishing empty retained messages, or raise retained.messages.max`,
   );
 
 function ordinalsOfEntry(values: readonly LastValue[], first: number): number[] {

@@ -23,7 +23,7 @@ import { whenFresh } from '../fresh.ts';
 import { receiptExtras } from '../publish/extras.ts';
 import { isPassing } from '../topology/list-queues.ts';
 import { earlyEventsError, queueFor, sourceRefusal, unavailable } from '../topology/topology.ts';
-import { metadataUnavailable, sessionLost } from '../unavailable.ts';
+import { mayBeApplied, metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type {
   BrokerEvent,
   BrokerSubscriber,
@@ -149,7 +149,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     const { 'x-expires': _, ...others } = queue.arguments;
     const table = Number.isFinite(milliseconds) ? { ...others, 'x-expires': milliseconds } : others;
     const told = (isDone: boolean) =>
-      reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
+      reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable(mayBeApplied) });
     cluster.changeMetadata({ kind: 'configureQueue', uid: queue.uid, arguments: table, lengthens }, (result) =>
       result === null ? told(false) : cluster.whenVisible(told),
     );

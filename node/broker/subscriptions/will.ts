@@ -76,7 +76,7 @@ export class KeptWill {
     let [left, error]: [number, BrokerError | null] = [isKept ? 2 : 1, null];
     const answered = (code: ResultCode | null) => {
       if (code === ResultCode.lost)
-        error = new BrokerError('connection-forced', 'a later connection has the client id');
+        error = new BrokerError('connection-forced', 'a newer connection has taken over the client id');
       else if (code === ResultCode.rejected) error ??= tooManyRetained(queue.vhost, options.retainedMax);
       else if (isKept && code !== ResultCode.ok && code !== ResultCode.returning) error ??= unavailable(queue);
       if (--left === 0) reply(error === null ? { ok: true, value: isKept } : { ok: false, error });

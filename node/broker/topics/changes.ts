@@ -87,7 +87,7 @@ export function changeTopic(
       ? fail(topicExists(session.vhost, change.name))
       : reply({ ok: true, value: { isNew: command?.kind === 'createTopic', added } });
   const refuse = (refusal: number, reason = reasonOf(refusal)) => {
-    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'made' : 'changed'}: ${reason}`;
+    const text = `${topicText(session.vhost, change.name)} was not ${topic === null ? 'created' : 'changed'}: ${reason}`;
     fail(new BrokerError(errorOfRefusals.get(refusal) ?? 'precondition-failed', text));
   };
   if (change.isTrial === true) {
@@ -121,11 +121,11 @@ export function changeTopic(
 
 /** Only changes by parts (`by-parts.ts`) meet this. */
 const leftPart =
-  'its exchange or one of its streams exists with other arguments, perhaps from an earlier attempt: choose another name, or delete them if nobody needs their records';
+  'its exchange or one of its streams already exists with different arguments, perhaps from an earlier attempt: choose another name, or delete them if nobody needs their records';
 
 const reasonOf = (refusal: number): string =>
   refusal === Refusal.tooManyParameters
-    ? `until the upgrade is finished, each topic with settings takes one of the ${tenantLimits.parameters} parameters of its virtual host, and none is free: "warren upgrade finish" lifts that limit`
+    ? `until the upgrade is finished, each topic with settings uses one of the ${tenantLimits.parameters} parameters of its virtual host, and all are in use: run "warren upgrade finish"`
     : refusalText(refusal);
 
 /** Returns the reply that also makes an entry in the audit log. */
@@ -190,7 +190,7 @@ function bindAgain(
 const topicText = (vhost: string, name: string): string => `topic '${name}' in vhost '${vhost}'`;
 export const noTopic = (vhost: string, name: string) => new BrokerError('not-found', `no ${topicText(vhost, name)}`);
 const topicExists = (vhost: string, name: string) =>
-  new BrokerError('topic-exists', `${topicText(vhost, name)} exists`);
+  new BrokerError('topic-exists', `${topicText(vhost, name)} already exists`);
 export const keyOf = (topic: string, stream: string): string => stream.slice(partitionName(topic, '').length);
 
 function planOf(session: SessionContext, change: TopicChange): Plan | BrokerError {
@@ -245,7 +245,10 @@ function planSettings(metadata: MetadataView, change: ChangeOf<'configure'>, top
     shown ??= settingsShown(topic.settings, retentionOf(topic, topic.partitions[0]!.stream.arguments), 1);
     const setting = shown.find((one) => one.name === name);
     if (setting !== undefined && setting.kind !== 'list')
-      return new BrokerError('invalid-setting', `${name} is no list: nothing can be appended or subtracted`);
+      return new BrokerError(
+        'invalid-setting',
+        `${name} is not a list setting, so values cannot be appended or subtracted`,
+      );
     changes.set(name, editedList(setting?.value ?? '', edit));
     expects.set(name, setting?.own ?? null);
   }
@@ -328,7 +331,10 @@ export function invalidTopic(
     return new BrokerError('access-refused', `topic name '${name}' contains reserved prefix 'amq.*'`);
   const count = typeof partitions === 'number' ? partitions : partitions.length;
   if (!Number.isInteger(count) || count < 1 || count > topicBounds.partitions)
-    return new BrokerError('invalid-partitions', `partitions must be from 1 to ${topicBounds.partitions}`);
+    return new BrokerError(
+      'invalid-partitions',
+      `the number of partitions must be from 1 to ${topicBounds.partitions}`,
+    );
   const streams = keysOf(wanted).map((key) => partitionName(name, key));
   return (
     longName(streams) ??
@@ -341,7 +347,7 @@ export function invalidTopic(
 function longName(streams: readonly string[]): BrokerError | null {
   const long = streams.find((stream) => Buffer.byteLength(stream) > nameBytesMax);
   if (long === undefined) return null;
-  return new BrokerError('invalid-topic', `the name of stream '${long}' would have more than ${nameBytesMax} bytes`);
+  return new BrokerError('invalid-topic', `the name of stream '${long}' would be longer than ${nameBytesMax} bytes`);
 }
 
 /** `before`: the settings that stay unless `changes` names them. */
@@ -367,14 +373,14 @@ export function exchangeInTheWay(metadata: MetadataView, vhost: string, wanted: 
   if (isLeft && exchangeDifference(exchange, topicExchange(name, termsOf(wanted))) === null) return null;
   return new BrokerError(
     'invalid-topic',
-    `${topicText(vhost, name)} needs the name of an exchange that exists: choose another name, or delete the exchange`,
+    `${topicText(vhost, name)} conflicts with an existing exchange of the same name: choose another name, or delete the exchange`,
   );
 }
 
 export const queueInTheWay = (vhost: string, topic: string, stream: string): BrokerError =>
   new BrokerError(
     'invalid-topic',
-    `${topicText(vhost, topic)} needs the name '${stream}' for a partition, and a queue has it: choose another name, or delete the queue with its messages`,
+    `${topicText(vhost, topic)} needs the name '${stream}' for a partition, but a queue already uses that name: choose another topic name, or delete the queue and its messages`,
   );
 
 function additionRefusal(session: SessionContext, topic: string, partitions: Partitions): BrokerError | null {
@@ -400,7 +406,7 @@ export function differentTopic({ vhost, name, partitions }: TopicState, wanted: 
     if (asked !== stream.name)
       return new BrokerError(
         'invalid-partitions',
-        `partition ${number} of ${topicText(vhost, name)} is stream '${stream.name}', and not '${asked}'`,
+        `partition ${number} of ${topicText(vhost, name)} is stream '${stream.name}', not '${asked}'`,
       );
     const problem = wanted.arguments === undefined ? null : differentQueue(stream, streamOf(asked, declaredOf(wanted)));
     if (problem !== null) return problem;
@@ -417,11 +423,14 @@ function planDeclaration(session: SessionContext, wanted: NewTopic, topic: Topic
 function planGrowth(session: SessionContext, { count }: ChangeOf<'grow'>, topic: TopicState): Plan | BrokerError {
   const { name, isPartitioned } = topic;
   const refuse = (text: string) => new BrokerError('invalid-partitions', text);
-  if (!isPartitioned) return refuse(`'${name}' is a single stream. Make a topic with partitions, and copy the records`);
+  if (!isPartitioned)
+    return refuse(
+      `'${name}' is a single stream, so partitions cannot be added. Create a partitioned topic, and copy the records to it`,
+    );
   const present = partitionsBeforeGap(topic).length;
   if (!Number.isInteger(count) || count <= present || count > topicBounds.partitions)
     return refuse(
-      `topic '${name}' has ${present} partitions: it can get up to ${topicBounds.partitions}, and not ${count}`,
+      `cannot change the number of partitions of topic '${name}' from ${present} to ${count}: it can only increase, up to ${topicBounds.partitions}`,
     );
   return planAddition(session, topic, keysOf({ partitions: count }), undefined);
 }

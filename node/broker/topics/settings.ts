@@ -30,7 +30,7 @@ const whole =
   (usual: number | bigint, min: bigint, max = kind === 'int' ? intMax : longMax): TopicSetting => ({
     kind,
     usual: `${usual}`,
-    wanted: `a whole number${min === longMin ? '' : ` from ${min}`}${max === longMax ? '' : ` to ${max}`}`,
+    wanted: `an integer${min === longMin ? '' : max === longMax ? ` of at least ${min}` : ` from ${min}`}${max === longMax ? '' : ` to ${max}`}`,
     allows: (value) => /^-?\d{1,19}$/.test(value) && BigInt(value) >= min && BigInt(value) <= max,
   });
 const [int, long] = [whole('int'), whole('long')];
@@ -85,7 +85,7 @@ const known: Readonly<Record<string, TopicSetting>> = {
   'max.decompressed.message.bytes': int(2_147_483_639, 1n),
   'max.message.bytes': int(batchBytesMax, 0n),
   'message.downconversion.enable': boolean(false),
-  'message.format.version': { kind: 'text', usual: '3.0-IV1', wanted: 'a text', allows: () => true },
+  'message.format.version': { kind: 'text', usual: '3.0-IV1', wanted: 'a string', allows: () => true },
   'message.timestamp.after.max.ms': long(longMax, 0n),
   'message.timestamp.before.max.ms': long(longMax, 0n),
   'message.timestamp.difference.max.ms': long(longMax, 0n),
@@ -121,9 +121,9 @@ export const isKnownSetting = (name: string): boolean => Object.hasOwn(known, na
 
 /** Returns why a setting is refused, or null. */
 export function settingProblem(name: string, value: string): string | null {
-  if (!isKnownSetting(name)) return `there is no topic setting ${quoted(name)}`;
+  if (!isKnownSetting(name)) return `unknown topic setting ${quoted(name)}`;
   const { allows, wanted } = known[name]!;
-  return allows(value) ? null : `${name} must be ${wanted}, and not ${quoted(value)}`;
+  return allows(value) ? null : `${name} must be ${wanted}, not ${quoted(value)}`;
 }
 
 const majorityOf = (replicas: number): number => Math.floor(replicas / 2) + 1;
@@ -136,7 +136,7 @@ export function unmetPromise(metadata: Pick<MetadataView, 'replicas'>, name: str
   // All groups have as many replicas as the first shard.
   const replicas = metadata.replicas(1).length;
   return Number(value) > majorityOf(replicas)
-    ? `${name} cannot be ${value}: Warren acknowledges a record once ${majorityOf(replicas)} of ${replicas} replicas have it on disk. Lower the setting, or raise the cluster's replication`
+    ? `${name} cannot be ${value}: Warren acknowledges a record once ${majorityOf(replicas)} of ${replicas} replicas have it on disk. Lower the setting, or raise the cluster's replication factor`
     : null;
 }
 

@@ -21,7 +21,7 @@ import type { Reply } from '../api.ts';
 import { note, noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { metadataUnavailable } from '../unavailable.ts';
+import { mayBeApplied, metadataUnavailable } from '../unavailable.ts';
 import type {
   Appended,
   BatchRules,
@@ -185,7 +185,9 @@ export class SessionTopics implements BrokerTopics {
       .pipe(group)
       .trim(this.#session, uid, offset, (result) =>
         done(
-          result?.code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() },
+          result?.code === ResultCode.ok
+            ? { ok: true, value: undefined }
+            : { ok: false, error: metadataUnavailable(mayBeApplied) },
         ),
       );
   }

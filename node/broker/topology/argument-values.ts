@@ -61,16 +61,16 @@ const checkPriorities: ValueCheck = (value) =>
   checkCount(value) ??
   (isInt64(value) || (value as number) > priorityMax ? `{max_value_exceeded,${textOf(value)}}` : null);
 
-const fromZero = 'a whole number from 0 on';
-const fromOne = 'a whole number from 1 on';
+const fromZero = 'a non-negative integer';
+const fromOne = 'a positive integer';
 
-export const integer: ValueRule = { check: checkInteger, allowed: 'a whole number' };
+export const integer: ValueRule = { check: checkInteger, allowed: 'an integer' };
 export const count: ValueRule = { check: checkCount, allowed: fromZero };
 export const size: ValueRule = { check: checkSize, allowed: fromOne };
 /** A time in milliseconds. */
 export const time: ValueRule = { check: checkTime, allowed: fromZero };
 export const positiveTime: ValueRule = { check: (value) => checkSize(value) ?? checkTime(value), allowed: fromOne };
-export const priorities: ValueRule = { check: checkPriorities, allowed: `a whole number from 0 to ${priorityMax}` };
+export const priorities: ValueRule = { check: checkPriorities, allowed: `an integer from 0 to ${priorityMax}` };
 export const text: ValueRule = {
   check: (value) => (typeof value === 'string' ? null : unacceptable(value)),
   allowed: 'text',
@@ -86,7 +86,7 @@ export const age: ValueRule = {
     if (typeof value !== 'string') return unacceptable(value);
     return (parseMaxAge(value) ?? 0) > 0 ? null : 'invalid_max_age';
   },
-  allowed: 'a number and its unit: Y, M, D, h, m or s, such as 7D',
+  allowed: 'a number followed by a unit (Y, M, D, h, m or s), such as 7D',
 };
 
 /** Returns the rule for a text out of `values`. `error`: the error for another text. */

@@ -87,7 +87,7 @@ export function unknownAccountRefusal(metadata: MetadataView, principal: Princip
   if (vhostOfAccount(metadata, account) !== null || principal.tags.includes('administrator')) return null;
   return new BrokerError(
     'access-refused',
-    `no virtual host has the account ${account} of the dead-letter queue: use that queue's attribute QueueArn`,
+    `the account ${account} in the ARN of the dead-letter queue does not match any virtual host: use that queue's QueueArn attribute`,
   );
 }
 
@@ -108,7 +108,7 @@ export function redriveRefusal(
   const needs = `read access to that queue, and write access to its dead-letter queue '${target.name}'`;
   return new BrokerError(
     'access-refused',
-    `for the redrive policy of queue '${source.name}' user '${principal.user}' needs ${needs}`,
+    `to set the redrive policy of queue '${source.name}', user '${principal.user}' needs ${needs}`,
   );
 }
 

@@ -59,7 +59,7 @@ export class SelectiveBindings {
       return new BrokerError('precondition-failed', notYetInForce('jms', 'a selector or noLocal', metadata));
     const { stored, pending } = this.#totalOf(vhost);
     if (weight === 0 || stored + pending + weight <= limits.totalBytesMax) return weight;
-    const text = `the selectors of vhost '${vhost}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
+    const text = `the selectors of vhost '${vhost}' would exceed ${limits.totalBytesMax} bytes in total (selector.total.bytes.max)`;
     return new BrokerError('resource-error', text);
   }
 
@@ -103,9 +103,9 @@ export function weighSelective(
       `the binding of '${destination.name}' to '${source}' is invalid: ${problem}`,
     );
   if (!hasSelectors(type) || destination.kind !== 'queue')
-    return invalid('only a queue at an exchange of the type topic or x-jms-topic can have a selector or noLocal');
+    return invalid('only a binding of a queue to a topic or x-jms-topic exchange can have a selector or noLocal');
   if (typeof (table[SelectiveArgument.noLocal] ?? '') !== 'string')
-    return invalid(`${SelectiveArgument.noLocal} must be a text, the client id`);
+    return invalid(`${SelectiveArgument.noLocal} must be a string that contains the client id`);
   const selector = compileBinding(table, limits);
   return typeof selector === 'string' ? invalid(selector) : (selector?.weight ?? 0);
 }

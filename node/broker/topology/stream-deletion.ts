@@ -24,7 +24,7 @@ export function whenDeletable(
       (status) => {
         const records = status === undefined ? 0 : status.next - status.first;
         if (ifEmpty && (status === undefined || records > 0))
-          refuse(status === undefined ? 'may have records: no node with a replica answers' : 'not empty');
+          refuse(status === undefined ? 'may not be empty: none of its replicas is responding' : 'not empty');
         else reply({ ok: true, value: records });
       },
       true,
@@ -32,6 +32,6 @@ export function whenDeletable(
   if (!ifUnused) return count();
   readerSums(cluster, [uid]).then(
     (sums) => (sums.has(uid) ? refuse('in use') : count()),
-    () => refuse('may be in use: the other nodes do not answer'),
+    () => refuse('may be in use: the other nodes are not responding'),
   );
 }

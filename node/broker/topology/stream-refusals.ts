@@ -15,5 +15,5 @@ export const notForStreams = ({ vhost, name }: Pick<QueueRecord, 'vhost' | 'name
 export const notReceived = ({ vhost, name }: Pick<QueueRecord, 'vhost' | 'name'>): BrokerError =>
   new BrokerError(
     'not-implemented',
-    `queue '${name}' in vhost '${vhost}' is a stream: its records are read from an offset on, and stay there`,
+    `queue '${name}' in vhost '${vhost}' is a stream: read its records by offset instead of receiving them`,
   );

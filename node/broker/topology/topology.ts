@@ -39,7 +39,7 @@ import type { BrokerOptions, SessionContext } from '../context.ts';
 import { generatedPrefix, keepsGroups, subscriptionMark } from '../names.ts';
 import { checkReplyName, isReplyName } from '../replies.ts';
 import type { Resource } from '../rights.ts';
-import { metadataUnavailable, onResult } from '../unavailable.ts';
+import { mayBeApplied, metadataUnavailable, noQuorum, onResult } from '../unavailable.ts';
 import { textOf, typeOf } from './argument-values.ts';
 import {
   differenceHere,
@@ -74,11 +74,8 @@ const noExchange = (vhost: string, name: string) =>
   new BrokerError('not-found', `no exchange '${name}' in vhost '${vhost}'`);
 
 /** The group did not answer in time: the change may or may not have happened. */
-export const unavailable = (queue: { readonly vhost: string; readonly name: string }) =>
-  new BrokerError(
-    'unavailable',
-    `queue '${queue.name}' in vhost '${queue.vhost}' has no majority of its replicas at the moment`,
-  );
+export const unavailable = (queue: { readonly vhost: string; readonly name: string }, effect = '') =>
+  noQuorum(`queue '${queue.name}' in vhost '${queue.vhost}'`, effect);
 
 function fail<T>(reply: Reply<T>, error: BrokerError): void {
   reply({ ok: false, error });
@@ -125,7 +122,9 @@ function afterRemoval<T>(
   again: (reply: Reply<T>, isGone: boolean) => void,
 ): void {
   const answer: Reply<T> = (outcome) =>
-    broker.cluster.whenVisible((isVisible) => (isVisible ? reply(outcome) : fail(reply, metadataUnavailable())));
+    broker.cluster.whenVisible((isVisible) =>
+      isVisible ? reply(outcome) : fail(reply, metadataUnavailable(mayBeApplied)),
+    );
   broker.removals.when(queue, isSealed, (decision) => {
     if (decision === 'late') fail(reply, undecided(queue, isSealed));
     else again(answer, decision === 'gone');
@@ -135,10 +134,10 @@ function afterRemoval<T>(
 function undecided({ vhost, name, home, exclusive }: QueueRecord, isSealed: boolean): BrokerError {
   const queue = `queue '${name}' in vhost '${vhost}'`;
   if (isSealed || home === null)
-    return new BrokerError('unavailable', `${queue} is being deleted, which takes too long`);
+    return new BrokerError('unavailable', `${queue} is still being deleted: try again later`);
   if (exclusive === null)
-    return new BrokerError('unavailable', `${queue} is in the memory of node ${home.node}, which does not answer`);
-  const text = `cannot obtain exclusive access to locked ${queue}: its connection is to node ${home.node}, which does not answer`;
+    return new BrokerError('unavailable', `${queue} is in the memory of node ${home.node}, which is not responding`);
+  const text = `cannot obtain exclusive access to locked ${queue}: its owner is connected to node ${home.node}, which is not responding`;
   return new BrokerError('resource-locked', text);
 }
 
@@ -176,13 +175,15 @@ function answerState(
     const value = { name: queue.name, messages: ready + returning, consumers };
     if (isAtOnce) return reply({ ok: true, value });
     // The channel does not delay later answers for this, so wait here: the client may use the queue through any node.
-    cluster.whenVisible((isVisible) => (isVisible ? reply({ ok: true, value }) : fail(reply, metadataUnavailable())));
+    cluster.whenVisible((isVisible) =>
+      isVisible ? reply({ ok: true, value }) : fail(reply, metadataUnavailable(mayBeApplied)),
+    );
   };
   // The client expects a new queue, which stays until it has had a consumer.
   const cancelAutoDelete = (status: QueueStatus) => {
     const command = { ...noCredit, consumer: 0, queue: queue.uid, flags: ConsumeFlag.declares };
     cluster.pipe(queue.shard).consume(session, command, (result) => {
-      if (result === null) fail(reply, unavailable(queue));
+      if (result === null) fail(reply, unavailable(queue, mayBeApplied));
       else if (result.code === ResultCode.ok) tell(status);
       else afterRemoval(session, queue, true, reply, again);
     });
@@ -263,7 +264,7 @@ function inequivalent({ name, existing, wanted }: Difference, what: string): Bro
 
 /** `reason`: from the metadata's answer; 0: unknown. */
 export const refusedDeclaration = (what: string, reason: number): BrokerError =>
-  new BrokerError('precondition-failed', `${what} was refused${reason === 0 ? '' : `: ${refusalText(reason)}`}`);
+  new BrokerError('precondition-failed', `${what} was rejected${reason === 0 ? '' : `: ${refusalText(reason)}`}`);
 
 /** The virtual host, or else the node, may set the default type of durable queues. */
 function withDefaultType({ broker, vhost }: SessionContext, wanted: Declaration): Declaration {
@@ -380,7 +381,7 @@ export function deleteQueue(
   if (keepsGroups({ name }))
     return fail(
       reply,
-      new BrokerError('access-refused', `stream '${name}' keeps the consumer groups of Kafka's clients`),
+      new BrokerError('access-refused', `stream '${name}' stores Kafka consumer groups and cannot be deleted`),
     );
   if (isStream(cluster.metadata, queue.shard))
     return whenDeletable(session.broker, queue, ifUnused, ifEmpty, (outcome) => {
@@ -469,7 +470,7 @@ function otherRouting(exchange: ExchangeRecord, wanted: ExchangeDeclaration): Di
 /** Returns the error for an exchange that would hash a property of the message, or null: only routing keys and headers are hashed. */
 function notHashed(args: Arguments, what: string): BrokerError | null {
   if (!Object.hasOwn(args, 'hash-property')) return null;
-  return new BrokerError('precondition-failed', `${what}: hash-property is not available, hash-header is`);
+  return new BrokerError('precondition-failed', `${what}: hash-property is not supported; use hash-header instead`);
 }
 
 /** Returns the error for an exchange of type `x-delayed-message` that does not say how it routes, or null. */
@@ -606,7 +607,7 @@ export function invalidBinding(
   if (type === 'x-consistent-hash' && !/^\d{1,9}$/.test(routingKey))
     return new BrokerError(
       'precondition-failed',
-      `The binding key must be a whole number, the weight: '${routingKey}'`,
+      `The binding key must be an integer that specifies the weight: '${routingKey}'`,
     );
   return type !== 'headers' || isHeadersBinding(args) ? null : invalidMatch(args);
 }
@@ -640,7 +641,7 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   if (unsplittable !== null) return fail(reply, unsplittable);
   const isOfTopic = kind === 'bind' && notesIn(wanted) !== null && isTopic(cluster.metadata.exchange(vhost, source));
   if (isOfTopic && binding.isSubscription !== true) {
-    const text = `the argument '${snsArgument}' belongs to SNS: use its Subscribe, or bind without it`;
+    const text = `the argument '${snsArgument}' is reserved for SNS: use the SNS Subscribe action, or bind without the argument`;
     if (session.info.principal.isImporting !== true) return fail(reply, new BrokerError('precondition-failed', text));
     // An import keeps a present subscription.
     const present = [...cluster.metadata.bindingsTo(vhost, 'queue', destination.name)];
@@ -679,7 +680,7 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
         if (cluster.metadata.parameters.parameter(vhost, record.component, record.name) === undefined) succeed(reply);
         else
           cluster.changeMetadata({ kind: 'clearParameter', ...record }, (cleared) =>
-            cleared === null ? fail(reply, metadataUnavailable()) : succeed(reply),
+            cleared === null ? fail(reply, metadataUnavailable(mayBeApplied)) : succeed(reply),
           );
       } else succeed(reply);
     }),

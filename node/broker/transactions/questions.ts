@@ -91,7 +91,10 @@ export class TransactionQuestions {
       .ask(question, wanted, { milliseconds: this.#milliseconds, nodes })
       .catch((error) => {
         if (!(error instanceof RangeError)) throw error;
-        throw new BrokerError('precondition-failed', 'the id or the topic is longer than question.piece.bytes allows');
+        throw new BrokerError(
+          'precondition-failed',
+          'the transactional id or the topic name is longer than question.piece.bytes allows',
+        );
       });
     const told = answers.map(({ value }) => value as Answer);
     const rows = told.flatMap((one) => one.rows).filter(({ vhost }) => isVisible(vhost));
@@ -115,13 +118,13 @@ export class TransactionQuestions {
     if (answer === 'unavailable')
       return new BrokerError(
         'unavailable',
-        `no majority has confirmed the abort of ${what}, which may still happen: list the transactions again`,
+        `no quorum confirmed the abort of ${what} in time. The transaction may still be aborted: list the transactions again to check`,
       );
     const [found] = (await this.list(wanted)).items;
     if (found === undefined) return new BrokerError('not-found', `${what} is not open: it has ended, or never began`);
     const why =
       found.number === number
-        ? `is ${found.state} already, and that cannot be changed`
+        ? `is already ${found.state}, and that cannot be changed`
         : `is not open: its producer is at transaction ${found.number}`;
     return new BrokerError('precondition-failed', `${what} ${why}`);
   }
