@@ -44,7 +44,7 @@ test('the audit log takes ages, and refuses a day that does not exist', async ()
   await warren('queues declare audited');
   expect(await json('audit --since 1H --object audited')).toHaveLength(1);
   expect(await json('audit --until 1h')).toEqual([]);
-  expect((await warren('audit --since 2026-02-30')).errors).toContain('the calendar has no such time');
+  expect((await warren('audit --since 2026-02-30')).errors).toContain('this date or time does not exist');
   await warren('queues delete audited');
 });
 

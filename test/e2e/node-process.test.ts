@@ -164,11 +164,13 @@ describe('warren node', () => {
 
       const closed = warren(nodeFlags(), 'ignore', asNobody);
       expect(await closed.end).toBe(1);
-      expect(closed.errors).toContain(`may not enter ${root}`);
+      expect(closed.errors).toContain(`has no permission to enter ${root}`);
       chmodSync(root, 0o755);
       const refused = warren(nodeFlags(), 'ignore', asNobody);
       expect(await refused.end).toBe(1);
-      expect(refused.errors).toContain(`user nobody, and may not read and write ${folder}, which belongs to root`);
+      expect(refused.errors).toContain(
+        `user nobody and has no permission to read and write ${folder}, which belongs to root`,
+      );
       expect(refused.errors).toContain(`chown -R ${nobody}:${nobody} ${folder}\n`);
       // The folder is right, and a file within it is not: as after a single start as root.
       chownSync(folder, nobody, nobody);

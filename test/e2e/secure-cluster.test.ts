@@ -203,7 +203,9 @@ describe('a cluster', { timeout: 300_000 }, () => {
     // All nodes require TLS now, and messages go on between them.
     links.reset();
     await expect.poll(() => links.bytes, { timeout: 60_000 }).toBeGreaterThan(1_000_000);
-    expect(cluster.output(linesMax)).toMatch(/"sealed":1,.*all access keys are sealed with the present cluster.secret/);
+    expect(cluster.output(linesMax)).toMatch(
+      /"sealed":1,.*all access keys are encrypted with the current cluster.secret/,
+    );
 
     expectClean({ ...(await workload.finish()), verdict: checkHistory(history.events) }, 500);
     for (const queue of ['queue', 'stream'] as const)

@@ -37,8 +37,8 @@ test('a topic is made, changed, shown and deleted', async () => {
   );
   expect(await said('topics create orders')).toContain("topic 'orders' in vhost '/' exists");
   expect(await said('topics change order --max-age 1d')).toContain("no topic 'order'");
-  expect(await said('topics change orders --max-age 7')).toContain('that has no unit');
-  expect(await said('topics change orders --partitions 1')).toContain('has 2 partitions');
+  expect(await said('topics change orders --max-age 7')).toContain('the unit is missing');
+  expect(await said('topics change orders --partitions 1')).toContain('from 2 to 1: it can only increase');
   const changed = await said(
     'topics change orders --partitions 3 --max-age forever --max-bytes 2GiB --set segment.ms=5',
   );

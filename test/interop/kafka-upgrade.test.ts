@@ -68,7 +68,8 @@ test.skipIf(!isLong || isReleaseMissing(releases['0.2']))(
     const steps = {
       // A node of either release may answer.
       'kill 1': () => expectRefusal(/has no transactions|a transaction is available once/),
-      'start 1': () => restartUpgraded(2, 3).then(() => expectRefusal(/"warren upgrade finish" ends it/)),
+      'start 1': () =>
+        restartUpgraded(2, 3).then(() => expectRefusal(/the upgrade is finished: run "warren upgrade finish"/)),
       // Afterwards a client has connections that were told the earlier versions, and one that was told the later ones.
       'kill 2': () => warren('upgrade finish').then(() => restartUpgraded(2)),
       'start 2': async () => {},

@@ -86,7 +86,7 @@ test.each(Object.keys(doors))('%s takes a token of the largest size', async (doo
 test('no door takes a larger token, and the log names the setting', async () => {
   const taken = await Promise.all(Object.values(doors).map((logIn) => logIn(tokenOf(bytesMax + 8))));
   expect(taken).toEqual(taken.map(() => false));
-  await expect.poll(() => cluster.output()).toContain(`more than ${bytesMax} (oauth.token.bytes.max)`);
+  await expect.poll(() => cluster.output()).toContain(`the limit is ${bytesMax} (oauth.token.bytes.max)`);
 });
 
 describe('a login of the web UI with more scopes than one cookie holds', () => {

@@ -87,7 +87,7 @@ describe('a cluster with oidc-provider', () => {
     // Another browser cannot use the way back.
     const stranger = createBrowser();
     const stolen = await stranger.open(`${page}js/oidc-oauth/login-callback.html?code=x&state=y`);
-    expect([stolen.status, stolen.text]).toEqual([401, expect.stringContaining('was not begun in this browser')]);
+    expect([stolen.status, stolen.text]).toEqual([401, expect.stringContaining('was not started in this browser')]);
   });
 
   const python = join(cacheFolder, 'python', 'bin', 'python');

@@ -348,7 +348,9 @@ test('definitions with a name or text that cannot be stored change nothing', asy
     ]);
     expect((await ask(1, 'GET', 'global-parameters/a')).status).toBe(404);
   }
-  expect((await ask(1, 'PUT', 'vhosts/b', { description: long })).body.reason).toMatch(/a text longer than 4096 bytes/);
+  expect((await ask(1, 'PUT', 'vhosts/b', { description: long })).body.reason).toMatch(
+    /a string is longer than 4096 bytes/,
+  );
 });
 
 test('definitions may have more queues than their limit, and not more than a present one', async () => {

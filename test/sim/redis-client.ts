@@ -95,7 +95,7 @@ export class RedisClient {
       .map(String)
       .filter((text) => text.startsWith('-') && !text.startsWith('-BUSYGROUP'));
     if (errors.length === 0) return this.#continue(turn, replies);
-    if (!/^-(LOADING|OOM publishers have to wait)/.test(errors[0]!))
+    if (!/^-(LOADING|OOM publishing is blocked)/.test(errors[0]!))
       this.#problems.push(`${this.#name} got ${errors[0]}`);
     if (this.#context.oneIn(2)) this.#hangUp();
     else this.#rest();

@@ -25,7 +25,7 @@ describe.skipIf(hasNoBrowser)('the search on the page of a queue', () => {
       await page.getByRole('button', { name: 'Find', exact: true }).click();
     };
     await find('Since', '5');
-    await page.getByRole('alert').getByText('has no unit').waitFor();
+    await page.getByRole('alert').getByText('the unit is missing').waitFor();
     await find('Since', '1h');
     await page.getByText('50 matches so far: 50 of 120 messages searched.').waitFor();
     const shownTime = await page
@@ -33,7 +33,7 @@ describe.skipIf(hasNoBrowser)('the search on the page of a queue', () => {
       .first()
       .innerText();
     await find('Since', '2026-02-30 10:00');
-    await page.getByRole('alert').getByText('no such time').waitFor();
+    await page.getByRole('alert').getByText('this date or time does not exist').waitFor();
     await find('Since', shownTime);
     await page.getByText('50 matches so far: 50 of 120 messages searched.').waitFor();
 

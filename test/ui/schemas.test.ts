@@ -68,7 +68,7 @@ describe('a node', () => {
   it.each([
     ['a redirect', 4, /^503 .*status 302/],
     ['a refused login', 5, /^503 .*status 401/],
-    ['a long answer', 6, /^503 .*too long/],
+    ['a long answer', 6, /^503 .*too large/],
     ['a reference to another path', 7, /^503 .*something other than an Avro, Protobuf or JSON schema/],
     ['too many references', 8, /^413 .*100 schemas/],
   ])('stops at %s, and keeps the password secret', async (_, id, expected) => {
@@ -81,7 +81,7 @@ describe('a node', () => {
   it('limits the time and the number of requests that wait for the registry', async () => {
     const all = (await Promise.all(Array.from({ length: 17 }, () => schema(9)))).sort();
     expect(all).toEqual(
-      [/^429/, ...Array(16).fill(/^503 .*no answer in 5000 ms/)].map((one) => expect.stringMatching(one)),
+      [/^429/, ...Array(16).fill(/^503 .*did not respond within 5000 ms/)].map((one) => expect.stringMatching(one)),
     );
     expect(await schema(1)).toMatch(/^200/);
   });

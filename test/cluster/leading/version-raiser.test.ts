@@ -207,10 +207,10 @@ describe('the hold of an upgrade', () => {
     const refusal = () => notYetInForce('firstPlaces', 'this', scene.metadata);
     await scene.replace(later, [1]);
     expect(upgradeOf(scene.metadata)).toMatchObject({ state: 'replacing', older: ['n2', 'n3'] });
-    expect(refusal()).toMatch(/not yet: n2, n3\) and the hold of the upgrade has ended/);
+    expect(refusal()).toMatch(/not yet upgraded: n2, n3\) and the upgrade is finished/);
     await scene.replace(later, [2, 3]);
     await scene.after(1_000);
-    expect(refusal()).toBe('this is available once the hold of the upgrade has ended: "warren upgrade finish" ends it');
+    expect(refusal()).toBe('this is available once the upgrade is finished: run "warren upgrade finish"');
     const until = new Date(upgradeHoldOf(scene.metadata)!.wait!.until).toISOString();
     expect(upgradeConditions('warren', scene.metadata)).toMatchObject([
       { kind: 'upgrade-held', cause: `the hold ends at ${until}` },

@@ -76,10 +76,10 @@ describe('a shard', () => {
     young.lead();
     const before = bytesOf(old.machine);
     expect(() => old.machine.restore(bytesOf(young.machine))).toThrow(
-      'the snapshot needs machine version 2, this node knows versions up to 1',
+      'the snapshot needs machine version 2, but this node only supports versions up to 1',
     );
     old.version = 2;
-    expect(() => old.lead()).toThrow('an entry needs machine version 2, this node knows versions up to 1');
+    expect(() => old.lead()).toThrow('an entry needs machine version 2, but this node only supports versions up to 1');
     expect(bytesOf(old.machine).equals(before)).toBe(true);
   });
 });

@@ -244,10 +244,10 @@ describe('A node that joins', () => {
     const cluster = new Cluster();
     await cluster.open(1);
     await cluster.open(2);
-    expect(await cluster.refusal('n3')).toContain('a new node needs a new name');
+    expect(await cluster.refusal('n3')).toContain('current or former node of the cluster: choose a new name');
     expect(await cluster.refusal('n4', { clusterName: 'burrow' })).toContain('this is cluster "warren", not "burrow"');
     expect(await cluster.refusal('n4', { replaces: 'n9' })).toContain('there is no node n9 to replace');
-    expect(await cluster.refusal('x1', { uuid: 'uuid-2' })).toContain('another data folder');
+    expect(await cluster.refusal('x1', { uuid: 'uuid-2' })).toContain('a different data directory');
     expect([...cluster.bench.machine.members()].length).toBe(3);
   });
 
@@ -257,7 +257,7 @@ describe('A node that joins', () => {
     for (const name of ['n4', 'n5', 'n6', 'n7'])
       cluster.bench.run({ kind: 'joinNode', name, uuid: name, address: at(name), replaces: null });
     expect(await cluster.refusal('n8')).toContain(
-      'a cluster of more than 7 nodes is available once every node runs this release (not yet: n1, n2, n3, n4, n5, n6, n7)',
+      'a cluster of more than 7 nodes is available once every node runs this release (not yet upgraded: n1, n2, n3, n4, n5, n6, n7)',
     );
   });
 
@@ -268,7 +268,7 @@ describe('A node that joins', () => {
     await cluster.run(1_000);
     expect(asked.outcome).toBeNull();
     expect(asked.joining.waitingFor()).toContain(
-      'running more than one process per node (node.processes) is available once every node runs this release (not yet: n1, n2, n3)',
+      'running more than one process per node (node.processes) is available once every node runs this release (not yet upgraded: n1, n2, n3)',
     );
     expect([...cluster.bench.machine.members()].length).toBe(3);
     const opened = [1, 2, 3].map((node) => ({ ...openNode(1, node), machineVersion: 11 }));
@@ -332,7 +332,7 @@ describe('A node that is to leave', () => {
         cluster.node(3).cluster.metadata.isOpen(node, incarnation),
       ),
     ).toBe(true);
-    expect(await cluster.leave(3, 1)).toContain('too few of the nodes that would stay are up');
+    expect(await cluster.leave(3, 1)).toContain('too few of the remaining nodes are up');
     expect(await cluster.leave(3, 2)).toBeNull();
   });
 });

@@ -244,7 +244,7 @@ describe('nodes that join and leave', () => {
     cluster.kill(3);
     expect(await cluster.until(() => !member().cluster.status().nodes[2]!.up, 10_000)).toBe(true);
     await cluster.clock.run(8_000);
-    expect(await cluster.leave(1, 2)).toMatch(/too few of the nodes that would stay are up/);
+    expect(await cluster.leave(1, 2)).toMatch(/too few of the remaining nodes are up/);
     expect(await cluster.leave(1, 7)).toMatch(/no such node/);
     await cluster.restart(3);
     expect(await cluster.until(() => cluster.node(3).cluster.isReady, 10_000)).toBe(true);

@@ -60,8 +60,8 @@ describe('a password', () => {
     expect(exported).toMatch(/^[A-Za-z0-9+/=]+$/);
     expect(importHash(exported, 'scrypt')).toBe(stored.hash);
     expect(hashProblem(stored.hash, 'scrypt')).toBeNull();
-    expect(hashProblem(stored.hash.replace('16384', '1048576'), 'scrypt')).toContain('no hash of scrypt');
-    expect(hashProblem(importHash('x', 'scrypt'), 'scrypt')).toContain('no hash of scrypt');
+    expect(hashProblem(stored.hash.replace('16384', '1048576'), 'scrypt')).toContain('is not a scrypt hash');
+    expect(hashProblem(importHash('x', 'scrypt'), 'scrypt')).toContain('is not a scrypt hash');
   });
 
   it('tells its algorithm where definitions name none', async () => {
@@ -85,8 +85,10 @@ describe('a password', () => {
       true,
     );
     expect(hashProblem(hash, 'rabbit_password_hashing_sha256')).toBeNull();
-    expect(hashProblem(hash, 'rabbit_password_hashing_sha512')).toContain('no hash of');
-    expect(hashProblem(hash, 'bcrypt')).toContain("'bcrypt' is not known");
+    expect(hashProblem(hash, 'rabbit_password_hashing_sha512')).toContain(
+      'is not a valid rabbit_password_hashing_sha512 hash',
+    );
+    expect(hashProblem(hash, 'bcrypt')).toContain("unknown hashing algorithm 'bcrypt'");
   });
 });
 
@@ -94,7 +96,7 @@ describe('a login', () => {
   it('uses the settings until the cluster has its first user, and its users from then on', async () => {
     const { login, add } = world();
     expect(await login('guest', 'secret', '127.0.0.1:1')).toBe('welcome null');
-    expect(await login('guest', 'secret')).toContain('this machine only');
+    expect(await login('guest', 'secret')).toContain('can only connect from localhost');
     expect(await login('guest', 'wrong', '127.0.0.1:1')).toBe('wrong password');
     await add('ann', 'a');
     expect(await login('ann', 'a')).toBe('welcome 1');

@@ -181,5 +181,5 @@ it('one user cannot fill the log with refusals', async () => {
   refuse('bob', 'orders');
   const lines = await audit.read({ limit: 1_000 });
   expect(usersOf(lines)).toEqual(['bob', ...new Array(101).fill('ann')]);
-  expect(lines[1]!.result).toBe('further refusals of this user are not listed for up to a minute');
+  expect(lines[1]!.result).toBe('further denied requests from this user are not logged for up to a minute');
 });

@@ -86,7 +86,7 @@ it.each([
   expect(await check(taken)).toBe('ann');
   remote.signers = [next];
   expect(await check(tokenOf(next, header), 5 * second)).toBe('ann');
-  expect(await check(taken, 5 * second)).toContain('signature is wrong');
+  expect(await check(taken, 5 * second)).toContain('signature is invalid');
 });
 
 it.each(['up', 'down'] as const)(

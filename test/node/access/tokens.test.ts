@@ -77,16 +77,16 @@ describe('a token', () => {
     const now = Math.floor(Date.now() / 1000);
     const wrong: readonly (readonly [changes: object, reason: string])[] = [
       [{ iss: 'https://other.example' }, 'its issuer is "https://other.example"'],
-      [{ iss: undefined }, 'its issuer is not named'],
-      [{ aud: 'other' }, `its audience is "other", without '${cluster}'`],
+      [{ iss: undefined }, 'its issuer is missing'],
+      [{ aud: 'other' }, `its audience is "other", but must include '${cluster}'`],
       [{ aud: `other ${cluster}-2` }, 'its audience is'],
       [{ aud: [`other ${cluster}`] }, 'its audience is'],
-      [{ aud: undefined }, 'its audience is not named'],
-      [{ exp: now - 1 }, 'it has expired'],
-      [{ exp: undefined }, 'no time of expiry'],
-      [{ exp: `${now + 100}` }, 'no time of expiry'],
-      [{ nbf: now + 600 }, 'it is valid from'],
-      [{ sub: undefined }, 'it names no user'],
+      [{ aud: undefined }, 'its audience is missing'],
+      [{ exp: now - 1 }, 'it expired at'],
+      [{ exp: undefined }, 'no expiration time'],
+      [{ exp: `${now + 100}` }, 'no expiration time'],
+      [{ nbf: now + 600 }, 'it is not valid before'],
+      [{ sub: undefined }, 'it has no user name'],
     ];
     for (const [changes, reason] of wrong) expect(await check(provider.token('', { ...changes }))).toContain(reason);
     for (const aud of [cluster, `other ${cluster}`])
@@ -97,7 +97,7 @@ describe('a token', () => {
     const token = provider.token('', { exp: Date.now() / 1000 + 60 });
     expect(await check(token)).toMatchObject({ user: 'alice' });
     passedMilliseconds = 60_100;
-    expect(await check(token)).toContain('it has expired');
+    expect(await check(token)).toContain('it expired at');
   });
 
   it('is refused without a signature of a known key that fits the algorithm', async () => {
@@ -106,22 +106,24 @@ describe('a token', () => {
     const headOf = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url');
     const changed = Buffer.from(body, 'base64url').toString().replace('alice', 'carol');
     expect(await check(`${head}.${Buffer.from(changed).toString('base64url')}.${signature}`)).toContain(
-      'signature is wrong',
+      'signature is invalid',
     );
-    expect(await check(`${headOf({ alg: 'none', kid: 'first' })}.${body}.`)).toContain("may not be signed with 'none'");
+    expect(await check(`${headOf({ alg: 'none', kid: 'first' })}.${body}.`)).toContain(
+      "algorithm 'none' is not allowed",
+    );
     expect(await check(`${headOf({ alg: 'RS256', kid: 'first' })}.${body}.${signature}`)).toContain(
-      'not for the algorithm',
+      'cannot be used with the algorithm',
     );
     expect(await check(`${headOf({ alg: 'ES256', kid: 'first', crit: ['b64'] })}.${body}.${signature}`)).toContain(
-      'no token',
+      'is not a token',
     );
     // The public key, used as if it were a secret that both sides know.
     const secret = createPublicKey(first.privateKey).export({ type: 'spki', format: 'pem' });
     const signed = `${headOf({ alg: 'HS256', kid: 'first' })}.${body}`;
     const forged = `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`;
-    expect(await check(forged)).toContain("may not be signed with 'HS256'");
+    expect(await check(forged)).toContain("algorithm 'HS256' is not allowed");
     // Another key under the name of a known one.
-    expect(await check(provider.token('', {}, createSigner('first')))).toContain('signature is wrong');
+    expect(await check(provider.token('', {}, createSigner('first')))).toContain('signature is invalid');
   });
 
   it('is refused if its key of RSA is short', () => {

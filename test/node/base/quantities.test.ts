@@ -35,7 +35,7 @@ describe('an age', () => {
   });
 
   test('needs a known unit', () => {
-    expect(readAge('7')).toContain('has no unit');
+    expect(readAge('7')).toContain('the unit is missing');
     for (const text of ['', 'h', '7x', '1,5h', '1h30', '-1h', '1h'.repeat(51)]) expect(readAge(text), text).toBeNull();
   });
 
@@ -87,13 +87,13 @@ describe('a time', () => {
   test.each([
     ...['2026-02-30', '2026-02-29 10:00', '2026-13-01', '2026-12-25T25:00', 'Feb 30 2026 02:00'].map((text) => [
       text,
-      'no such time',
+      'this date or time does not exist',
     ]),
-    ['01/02/2026', 'day and month can be mistaken'],
-    ['3600', 'no unit'],
-    ['1800', 'no unit'],
-    ['25.12.2026 10:00', 'day and month can be mistaken'],
-    ['10:00', 'names no day'],
+    ['01/02/2026', 'day and month is ambiguous'],
+    ['3600', 'the unit is missing'],
+    ['1800', 'the unit is missing'],
+    ['25.12.2026 10:00', 'day and month is ambiguous'],
+    ['10:00', 'the date is missing'],
   ])('%s is refused: %s', (text, problem) => {
     expect(readTime(text!, now)).toContain(problem);
   });

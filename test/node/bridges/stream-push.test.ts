@@ -178,7 +178,7 @@ it('leaves out a huge header of Kafka, and makes a dead letter despite a header 
   ]);
   await world.define({ format: 'lambda', tries: 1, 'dead-letter-queue': 'dead' });
   expect(await world.drain('dead')).toEqual(['0']);
-  expect(`${world.seen[0]!.body}`).toMatch(/x-kafka-problem":"left out.*: huge"/);
+  expect(`${world.seen[0]!.body}`).toMatch(/x-kafka-problem":"headers omitted.*: huge"/);
 });
 
 it('stores its place behind a dead letter that is on its way at a stop', async () => {

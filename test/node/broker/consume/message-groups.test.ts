@@ -69,6 +69,6 @@ it('a queue with groups is refused until all nodes know them', async () => {
   expect(answer).toMatchObject({
     kind: 'channel.close',
     replyText:
-      "PRECONDITION_FAILED - 'x-message-groups' for queue 'early' in vhost '/' is available once every node runs this release (not yet: n1)",
+      "PRECONDITION_FAILED - 'x-message-groups' for queue 'early' in vhost '/' is available once every node runs this release (not yet upgraded: n1)",
   });
 });

@@ -162,7 +162,7 @@ describe('a move', () => {
     for (const body of ['1', '2', '3']) await publish('from', body);
     const targets: Readonly<Record<string, string>> = { 1: far, 2: 'nowhere', 3: near };
     const moved = client.move('from', 9, (message) => targets[textOf(message)]!);
-    await expect(settled(moved)).rejects.toThrow("no queue 'nowhere': name another one; 1 messages were moved");
+    await expect(settled(moved)).rejects.toThrow("no queue 'nowhere': choose another queue; messages moved so far: 1");
     await cluster.clock.run(50);
     expect([await bodiesIn('from'), await bodiesIn(far), await bodiesIn(near)]).toEqual([['2', '3'], ['1'], []]);
   });
@@ -171,7 +171,7 @@ describe('a move', () => {
     await declareQueues({ arguments: { 'x-max-length': 2, 'x-overflow': 'reject-publish' } });
     for (const body of ['1', '2']) await publish('from', body);
     await publish(near, '0');
-    await expect(move('from', near)).rejects.toThrow(`queue '${near}' is full; 1 messages were moved`);
+    await expect(move('from', near)).rejects.toThrow(`queue '${near}' is full; messages moved so far: 1`);
     await cluster.clock.run(50);
     expect([await bodiesIn('from'), await bodiesIn(near)]).toEqual([['2'], ['0', '1']]);
   });
@@ -187,7 +187,7 @@ describe('a move', () => {
     await publish(to, '0');
     const redrive = () => settled(client.ask((channel, reply) => channel.redriveQueue('from', to, 100, reply)));
     await expect(redrive()).rejects.toThrow(`the messages do not fit into queue '${to}'`);
-    await expect(move('from', to)).rejects.toThrow(`queue '${to}' is full; 2 messages were moved`);
+    await expect(move('from', to)).rejects.toThrow(`queue '${to}' is full; messages moved so far: 2`);
     await cluster.clock.run(50);
     expect(await bodiesIn(to)).toEqual(['0', '1', '2']);
     await redrive();

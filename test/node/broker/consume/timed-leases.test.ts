@@ -152,9 +152,11 @@ describe('on one node', () => {
     const damaged = `${handle.startsWith('A') ? 'B' : 'A'}${handle.slice(1)}`;
     for (const text of ['', 'nonsense', damaged, `${handle}A`])
       await expect(done(clients[0]!.settleLease({ queue: 'work', handle: text }, 'accept'))).rejects.toThrow(
-        'no handle',
+        'handle is invalid',
       );
-    await expect(done(clients[0]!.settleLease({ queue: 'other', handle }, 'accept'))).rejects.toThrow('another queue');
+    await expect(done(clients[0]!.settleLease({ queue: 'other', handle }, 'accept'))).rejects.toThrow(
+      "does not belong to queue 'other'",
+    );
     await expect(done(clients[0]!.settleLease({ queue: 'none', handle }, 'accept'))).rejects.toThrow("no queue 'none'");
     const largest = { queue: 2 ** 32 - 1, index: 2 ** 48 - 1, ordinal: 2 ** 16 - 1, receives: 2 ** 22 };
     expect(readHandle(writeHandle(largest))).toEqual(largest);
@@ -170,7 +172,7 @@ describe('on one node', () => {
     const single = { name: 'single', durable: true, exclusive: false, autoDelete: false };
     const declaration = { ...single, arguments: { 'x-single-active-consumer': true } };
     await done(clients[0]!.ask((channel, reply) => channel.declareQueue(declaration, reply)));
-    await expect(take({ queue: 'single' })).rejects.toThrow('single active consumer');
+    await expect(take({ queue: 'single' })).rejects.toThrow('uses x-single-active-consumer');
   });
 
   it('an unused receiver leaves its queue', async () => {
@@ -193,7 +195,7 @@ it('is refused until every node knows it', async () => {
       metadata: machineVersions.metadata.slice(0, before),
     };
   });
-  await expect(take()).rejects.toThrow('once every node runs this release (not yet: n1)');
+  await expect(take()).rejects.toThrow('once every node runs this release (not yet upgraded: n1)');
 });
 
 it('leases outlive the leader of their shard and the node that received them', async () => {

@@ -235,6 +235,6 @@ test('before all nodes know delays, they are refused or ignored', async () => {
   const retries = declareQueue('r', { 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 5 });
   for (const wanted of [later, retries])
     expect(replyText(await world.connect().send(wanted))).toEqual([
-      expect.stringContaining('once every node runs this release (not yet: n1)'),
+      expect.stringContaining('once every node runs this release (not yet upgraded: n1)'),
     ]);
 });

@@ -91,7 +91,7 @@ test('requests by HTTP share a session, so that they are refused and never pause
   expect(refused.length).toBeGreaterThan(5);
   expect(refused[0]).toMatchObject({ code: 'too-many-requests', httpStatus: 429 });
   expect((refused[0] as BrokerError).detail).toMatch(
-    /^user 'clerk' may publish 3 messages a second: try again in \d s$/,
+    /^user 'clerk' is limited to publishing 3 messages per second: try again in \d s$/,
   );
   expect(client.paused).toBe(false);
   await run(memory, 2_000);

@@ -186,7 +186,7 @@ describe('a transaction with relayed messages', () => {
     const { shard } = cluster.metadata.queue('/', 'far')!;
     vi.spyOn(cluster.pipe(shard), 'isStalled', 'get').mockReturnValue(true);
     await client.publish('amq.fanout', '', '1');
-    const replyText = expect.stringContaining(`shard ${shard} has no majority`);
+    const replyText = expect.stringContaining(`shard ${shard} has no quorum`);
     expect(await client.send(commit)).toMatchObject([{ replyCode: 541, replyText }]);
   });
 

@@ -96,7 +96,7 @@ describe('a transaction', () => {
     await client.send({ kind: 'basic.cancel', consumerTag: 'c', nowait: false });
     await client.publish('', full, 'result');
     expect(await client.send(ack(1), commit)).toMatchObject([
-      { replyText: 'PRECONDITION_FAILED - nothing was committed: a queue is full and refuses a message' },
+      { replyText: 'PRECONDITION_FAILED - nothing was committed: a queue is full and rejected a message' },
     ]);
     expect(await ready()).toEqual([1, 0, 0]);
   });

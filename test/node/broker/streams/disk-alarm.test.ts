@@ -90,7 +90,7 @@ test('a request is refused with the reason, and stores nothing', async () => {
     client.ask<void>((channel, reply) => channel.commit([requestOf('s', 'record')], [], reply)),
   ]);
   await cluster.clock.run(20_000);
-  const refused = { status: 'rejected', reason: { detail: `publishers have to wait: ${reason}` } };
+  const refused = { status: 'rejected', reason: { detail: `publishing is blocked: ${reason}` } };
   expect(await outcomes).toMatchObject([refused, refused]);
   leaveOnNode2(20 * mib);
   await cluster.clock.run(2_000);

@@ -115,7 +115,7 @@ describe('a stream is declared', () => {
     await cluster.restart(3);
     expect(await cluster.until(() => cluster.node(3).cluster.isReady, 20_000)).toBe(true);
     await world.run(1_000);
-    expect(await ask()).toContain('once every node runs this release (not yet: n1, n2)');
+    expect(await ask()).toContain('once every node runs this release (not yet upgraded: n1, n2)');
   });
 });
 
@@ -302,7 +302,7 @@ describe('a reader with a name', () => {
     const nameless = world.connect();
     await nameless.send(qos(5));
     expect(refusal(await nameless.send(consume('s', args, { consumerTag: '' } as Partial<Method>)))).toMatch(
-      /^406 .*x-stream-automatic-offset-tracking.*needs a tag of its own/,
+      /^406 .*x-stream-automatic-offset-tracking.*the client must choose the tag/,
     );
   });
 

@@ -88,7 +88,7 @@ test("transactions and Redis's readers refuse each other, and a blocked reader h
   await world.run();
   expect([await producer.send('t', 0, 'a'), await producer.end(false)]).toEqual([0, 0]);
   await world.run();
-  const refusal = expect.stringMatching(/WRONGTYPE.*Kafka's transactions/);
+  const refusal = expect.stringMatching(/WRONGTYPE.*Kafka transactions/);
   expect([redis.replies.shift(), await redis.ask('XRANGE t-0 - +')]).toEqual([refusal, refusal]);
 });
 

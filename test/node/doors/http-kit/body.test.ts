@@ -57,8 +57,16 @@ describe('definitions', () => {
   });
 
   it.each<[string, Buffer | string, RegExp, string?]>([
-    ['in Windows-1252', Buffer.from(text, 'latin1'), /line 4 has the byte FC.*"ü" in Windows-1252.*save it as UTF-8/],
-    ['in Windows-1251', Buffer.from([0x7b, 0x22, 0xcf, 0xf0, 0xe8, 0x22]), /line 1 has the byte CF.*legacy code page/],
+    [
+      'in Windows-1252',
+      Buffer.from(text, 'latin1'),
+      /line 4 contains the byte FC.*Windows-1252.*"ü".*save it as UTF-8/,
+    ],
+    [
+      'in Windows-1251',
+      Buffer.from([0x7b, 0x22, 0xcf, 0xf0, 0xe8, 0x22]),
+      /line 1 contains the byte CF.*legacy encoding/,
+    ],
     ['in UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]), /UTF-32/],
     ['in half of UTF-16', Buffer.from(text, 'utf16le').subarray(0, 5), /UTF-16/],
     ['that are empty', '', /the body is empty/],

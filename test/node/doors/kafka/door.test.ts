@@ -401,7 +401,7 @@ describe('a topic', () => {
 
   test.each([
     [{}, ErrorCode.topicAlreadyExists, "topic 'known' already exists"],
-    [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is no topic's name"],
+    [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is not a valid topic name"],
     [{ name: 'x', numPartitions: 0 }, ErrorCode.invalidPartitions, 'partitions must be from 1 to 1000'],
     [
       { name: 'x', replicationFactor: 9 },
@@ -414,8 +414,8 @@ describe('a topic', () => {
       ErrorCode.invalidReplicaAssignment,
       'distinct cluster nodes',
     ]),
-    [{ name: 'x', configs: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
-    [{ name: 'x', configs: [{ name: 'retention.ms', value: 'y' }] }, ErrorCode.invalidConfig, 'must be a whole number'],
+    [{ name: 'x', configs: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "unknown topic setting 'y'"],
+    [{ name: 'x', configs: [{ name: 'retention.ms', value: 'y' }] }, ErrorCode.invalidConfig, 'must be an integer'],
   ])('is refused with %j', async (given, error, message) => {
     const client = world.connect();
     await make(client, 'known');

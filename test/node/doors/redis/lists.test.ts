@@ -389,7 +389,7 @@ it('answers LOADING without a majority, and loses no element by a pop whose fate
   const client = world.connect();
   await client.ask('RPUSH k a b');
   for (const node of [2, 3]) world.kill(node);
-  expect(await client.all('LPOP k', 'LLEN k')).toEqual(Array(2).fill(expect.stringMatching(/^-LOADING .*majority/)));
+  expect(await client.all('LPOP k', 'LLEN k')).toEqual(Array(2).fill(expect.stringMatching(/^-LOADING .*no quorum/)));
   await world.restart(2);
   await world.run(5_000);
   expect(await world.connect(2).ask('LRANGE k 0 -1')).toEqual(['a', 'b']);

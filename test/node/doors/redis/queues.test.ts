@@ -123,7 +123,7 @@ describe('a shared list', () => {
       const { other, publish, client } = await begin({ nodes: 1 });
       await other.declare('k');
       await publish('k', ...'abcd');
-      const rejected = expect.stringMatching(/^-ERR .*'k'.*right end/);
+      const rejected = expect.stringMatching(/^-ERR .*'k'.*on the left or the right/);
       expect(await client.all('LRANGE k 0 -1', command, 'LRANGE k 0 -1')).toEqual([[...'abcd'], rejected, [...'abcd']]);
       expect(await client.all('RPOP k', 'LINDEX k -1', command)).toEqual([
         'a',

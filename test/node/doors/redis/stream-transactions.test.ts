@@ -107,7 +107,7 @@ describe('a transaction on streams', () => {
     await client.ask(`XREADGROUP GROUP g ${consumer} STREAMS a >`);
     const replies = await client.ask('MULTI', ...Array(100).fill('XPENDING a g - + 1000'), 'XLEN a', 'EXEC');
     const kinds = (replies as unknown[]).map((reply) => (Array.isArray(reply) ? reply.length : reply));
-    expect([...new Set(kinds)]).toEqual([1_000, expect.stringContaining('too long'), 1_001]);
+    expect([...new Set(kinds)]).toEqual([1_000, expect.stringContaining('too large'), 1_001]);
   });
 
   /** The stream `old` has entries whose times the state machine no longer knows. */

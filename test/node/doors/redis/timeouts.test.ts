@@ -125,5 +125,5 @@ it('rejects timeouts until all nodes know them', async () => {
   const [shard, metadata] = [shardVersions, metadataVersions].map((all) => all.slice(0, since.keyTimeouts - 1));
   const { world, client } = await begin({ nodes: 1, versions: { ...machineVersions, shard, metadata } as never });
   await world.run(5_000);
-  expect(await client.all('RPUSH k x', 'EXPIRE k 1')).toEqual([1, error('LOADING the timeout of a key is available')]);
+  expect(await client.all('RPUSH k x', 'EXPIRE k 1')).toEqual([1, error('LOADING key expiration is available')]);
 });

@@ -79,7 +79,9 @@ describe('a user', () => {
     const principal = { user: 'sender', uid: metadata.access.user('sender')!.uid, tags: [] };
     const byAnotherDoor = (account: string) =>
       redriveRefusal(metadata, principal, { vhost: '/', name: 'own-early' }, { attributes: policyOf(account) });
-    expect(byAnotherDoor('000000000007')?.message).toContain('no virtual host has the account 000000000007');
+    expect(byAnotherDoor('000000000007')?.message).toContain(
+      'the account 000000000007 in the ARN of the dead-letter queue does not match',
+    );
     expect(byAnotherDoor('000000000000')).toBeNull();
   });
 

@@ -29,13 +29,13 @@ describe('an address', () => {
   it('that Warren does not implement is rejected, and creates no queue', async () => {
     const { world } = await scene();
     for (const [destination, problem, headers] of [
-      ['a::b', 'fully qualified name'],
+      ['a::b', 'fully qualified queue name'],
       ['/topic/a::b', 'write /exchange/amq.topic/KEY'],
       ['/queue/a,b', 'as in /queue/a,/queue/b'],
       ['/queue/a?consumer.exclusive=true', 'has options'],
-      ['/queue/a.#', 'only topics have wildcards'],
+      ['/queue/a.#', 'a wildcard, which only topics support'],
       ['/topic/a.>.b', 'before its last word'],
-      ['/topic/ActiveMQ.Advisory.Queue', 'advisories'],
+      ['/topic/ActiveMQ.Advisory.Queue', 'advisory messages'],
       ['/queue/ActiveMQ.Statistics.Broker', 'management messages'],
       ['jms.topic.a', 'write /topic/NAME'],
       ['/queue/a', 'change the destination or the routing type', { ...multicast, 'destination-type': 'MULTICAST' }],
@@ -61,7 +61,7 @@ describe('an address', () => {
     await stomp.do('SEND', { destination: 't', 'destination-type': 'MULTICAST' }, 'a');
     expect(await stomp.heard()).toEqual(['a']);
     for (const error of [await ask('SEND', { destination: 't' }), (await jms.sender('t')).error])
-      expect(error).toContain('is the name of a topic that has subscribers');
+      expect(error).toContain('matches a topic that has subscribers');
     await stomp.do('SEND', { destination: 'q' });
     expect(await ask('SUBSCRIBE', { destination: 'q', ...multicast })).toContain('a queue with that name exists');
     expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain(

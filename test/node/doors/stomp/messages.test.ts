@@ -196,7 +196,7 @@ it.each([
   [
     'SEND',
     { destination, 'x-message-ttl': 'long' },
-    "the header 'x-message-ttl' is 'long', but must be a whole number",
+    "the header 'x-message-ttl' is 'long', but must be a non-negative integer",
   ],
   ['SEND', { destination, ['n'.repeat(256)]: '' }, 'is longer than 255 bytes'],
   ['SEND', { destination, AMQ_SCHEDULED_CRON: '* * * * *' }, "'AMQ_SCHEDULED_CRON' is not supported"],
@@ -212,7 +212,7 @@ it.each([
   ['SUBSCRIBE', { id: 1, destination: '/topic/t', selector: 'a = ' }, 'invalid selector at character'],
   ['SUBSCRIBE', { id: 1, destination: '/topic/t', selector: 'a = 1', 'x-queue-name': 'q' }, 'share that queue'],
   ['SUBSCRIBE', { id: 1, destination, ack: 'never' }, "the header 'ack' is 'never'"],
-  ['SUBSCRIBE', { id: 1, destination: '/queue/a.>' }, 'only topics have wildcards'],
+  ['SUBSCRIBE', { id: 1, destination: '/queue/a.>' }, 'a wildcard, which only topics support'],
   ['SUBSCRIBE', { id: 1, destination: '/amq/queue/none' }, "no queue 'none'"],
   ['SUBSCRIBE', { id: 1, destination, 'prefetch-count': -1 }, "the header 'prefetch-count' is '-1'"],
   ['SUBSCRIBE', { id: 1, destination: '/topic/t,/exchange/none/k', durable: true }, "no exchange 'none'"],

@@ -431,7 +431,7 @@ describe('a subscription to a topic', () => {
     await subscriber.do('SUBSCRIBE', { id: 1, ...topic });
     sender.raw(frame('SEND', { ...topic, persistent: false }, 'x').repeat(100));
     await world.run();
-    expect([subscriber.error?.body, sender.error]).toEqual([expect.stringContaining('too slow'), undefined]);
+    expect([subscriber.error?.body, sender.error]).toEqual([expect.stringContaining('fell behind'), undefined]);
   });
 
   it.each([false, true])(

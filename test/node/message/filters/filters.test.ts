@@ -65,16 +65,16 @@ describe('an SQL filter', () => {
     ['n + 1 IS NULL', '1: expected only a field'],
     ['n NOT 1', '7: expected IN or LIKE'],
     ['(n', "3: expected ')'"],
-    ["s = 'a", "5: close this '"],
+    ["s = 'a", "5: this ' is not closed"],
     ['é', '1: unexpected "é"'],
     ['[\n]', '1: remove the control'],
     ['h.ttl', '1: unknown field'],
     ['p.colour', '1: unknown property'],
     ['1.0E999', '1: use a number below'],
-    ['s LIKE s', '8: expected a text'],
+    ['s LIKE s', '8: expected a string'],
     ["s LIKE '\n'", '8: remove the control'],
     ["s LIKE '!' ESCAPE '!'", '8: the pattern ends'],
-    ["s LIKE '' ESCAPE ''", '8: give this pattern'],
+    ["s LIKE '' ESCAPE ''", '8: the ESCAPE value of this pattern'],
   ])('refuses %j at character %s', (text, problem) => expect(sql(text)).toContain(`at character ${problem}`));
 
   it.each<[number, string, (count: number) => string]>([
@@ -82,7 +82,7 @@ describe('an SQL filter', () => {
     [64, 'selector.depth.max', (count) => `(yes) AND ${'('.repeat(count)}yes${')'.repeat(count)}`],
     [64, 'levels', (count) => `${'NOT '.repeat(count)}yes`],
     [128, 'arithmetic operators', (count) => `${repeat('big', count + 1, '*')} > 0`],
-    [512, 'uses of fields', (count) => repeat('yes', count, ' OR ')],
+    [512, 'field references', (count) => repeat('yes', count, ' OR ')],
     [8, 'searches', (count) => repeat("s LIKE '%é%'", count, ' AND ')],
     [256, 'bytes between', (count) => `s NOT LIKE '%${'_'.repeat(count)}%'`],
   ])('has a limit of %i: %s', (max, problem, write) => {

@@ -114,7 +114,7 @@ describe('a stored record with millions of headers', () => {
     expect([piece.records.length, piece.next]).toEqual([1, 1]);
     expect(readProperties(bytes.subarray(propertiesStart, bodyStart)).headers).toMatchObject({
       'x-kafka-key': 'k',
-      'x-kafka-problem': '2999900 headers are damaged, or beyond kafka.record.headers.max',
+      'x-kafka-problem': 'headers omitted because they are corrupt or exceed kafka.record.headers.max: 2999900',
     });
   });
 
@@ -236,7 +236,7 @@ describe('a record as a message', () => {
     expect({ ...headers }).toEqual({
       small: '1',
       timestamp_in_ms: 5,
-      'x-kafka-problem': 'left out, because they exceed frame_max: trace',
+      'x-kafka-problem': 'headers omitted because they exceed frame_max: trace',
     });
   });
 

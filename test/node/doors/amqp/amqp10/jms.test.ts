@@ -184,14 +184,14 @@ describe('a destination', () => {
 
   it.each([
     ['queue://q?consumer.exclusive=true', 'has options'],
-    ['queue://a,b', 'names several destinations'],
-    ['queue://a::b', 'fully qualified name'],
-    ['queue://a.>', 'has a wildcard'],
-    ['a::b', 'fully qualified name'],
-    ['/queue/a,b', 'names several destinations'],
+    ['queue://a,b', 'lists several destinations'],
+    ['queue://a::b', 'fully qualified queue name'],
+    ['queue://a.>', 'contains a wildcard'],
+    ['a::b', 'fully qualified queue name'],
+    ['/queue/a,b', 'lists several destinations'],
     ['temp-queue://a', 'attach a dynamic link'],
     ['activemq.management', 'management messages'],
-    ['topic://ActiveMQ.Advisory.Connection', 'advisories'],
+    ['topic://ActiveMQ.Advisory.Connection', 'advisory messages'],
   ])('%s is refused: %s', async (address, problem) => {
     const client = await (await Amqp10World.start({ nodes: 1 })).connect();
     for (const link of [await client.receiver(address), await client.sender(address)])

@@ -277,9 +277,9 @@ describe('a selector', () => {
 
   it.each([
     ['amq.topic', { 'x-jms-selector': 'n =' }, /invalid selector at character 4/],
-    ['amq.topic', { 'x-jms-selector': 1 }, /must be a text/],
+    ['amq.topic', { 'x-jms-selector': 1 }, /must be a string/],
     ['amq.topic', { rjms_erlang_selector: '{' }, /invalid compiled selector/],
-    ['amq.direct', { 'x-jms-selector': 'n = 1' }, /only a queue at an exchange of the type topic/],
+    ['amq.direct', { 'x-jms-selector': 'n = 1' }, /only a binding of a queue to a topic or x-jms-topic exchange/],
   ])('at %s as %j is refused', async (source, table, error) => {
     const { publisher } = await scene({ nodes: 1 });
     await publisher.fill('q');
@@ -308,7 +308,10 @@ describe('a selector', () => {
     const outcomes = [];
     for (const bytes of [70_000, 72_000])
       outcomes.push(await sender.publish({ body: '', application_properties: { n: 'x'.repeat(bytes) } }));
-    expect(outcomes).toEqual(['accepted', expect.stringContaining('the selectors of its subscribers allow')]);
+    expect(outcomes).toEqual([
+      'accepted',
+      expect.stringContaining('the selectors of its subscribers can evaluate at most'),
+    ]);
   });
 
   it('that is slow shares a time in each tick among the dead letters of all shards', async () => {

@@ -39,7 +39,7 @@ it('a user has 16 keys at most, and hears so', async () => {
   await world.addSqsUser('many', []);
   const answers = await Promise.all(Array.from({ length: 16 }, () => call(2, 'POST', 'many/access-keys')));
   expect(answers.filter(({ status }) => status !== 201)).toEqual([
-    { status: 400, text: expect.stringContaining('the user has 16 access keys') },
+    { status: 400, text: expect.stringContaining('the user has reached the limit of 16 access keys') },
   ]);
   expect(idsOf('many')).toHaveLength(16);
 });

@@ -242,7 +242,7 @@ describe('a consumer group', () => {
   test.each([
     [{ to: 'soon' }, 'to is "soon", but must be earliest, latest, an offset'],
     [{ to: -1 }, 'a negative offset is ambiguous'],
-    [{ to: '2026-02-30' }, 'the calendar has no such time'],
+    [{ to: '2026-02-30' }, 'this date or time does not exist'],
     [{ to: 1_767_225_600_000 }, 'If you meant the time 2026-01-01T00:00:00.000Z'],
     [{ to: '20261229' }, 'If you meant the date 2026-12-29'],
     [{ to: '1767225600' }, 'If you meant the time 2026-01-01T00:00:00.000Z'],

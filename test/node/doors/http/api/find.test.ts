@@ -125,14 +125,16 @@ describe('a search in a queue', () => {
     const { cursor } = (await world.ask('GET', 'again/find?count=1')).body;
     await world.ask('DELETE', 'again');
     await declare('again');
-    expect((await world.ask('GET', `again/find?cursor=${cursor}`)).body.reason).toContain('was deleted since');
+    expect((await world.ask('GET', `again/find?cursor=${cursor}`)).body.reason).toContain(
+      'was deleted after the search began',
+    );
   });
 
   it.each([
     ['txt=a', 'unknown query parameter txt'],
     ['header=a&header=b', 'header may be given only once'],
     ['header==a', 'must be NAME or NAME=VALUE'],
-    ['since=5', 'has no unit'],
+    ['since=5', 'the unit is missing'],
     ['since=1h&until=2h', 'since must be earlier'],
     ['cursor=1', 'cursor must be'],
     [`text=${'a'.repeat(251)}`, 'longer than 250 bytes'],

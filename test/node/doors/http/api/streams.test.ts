@@ -58,7 +58,7 @@ describe('GET queues/VHOST/STREAM/messages', () => {
     ['s/messages?offset=soon', "offset is 'soon', but must be first, last, next, an offset"],
     ['s/messages?offset=20261229', 'If you meant the date 2026-12-29'],
     ['s/messages?offset=1767225600000', 'If you meant the time 2026-01-01T00:00:00.000Z'],
-    ['s/messages?offset=2026-02-30', 'the calendar has no such time'],
+    ['s/messages?offset=2026-02-30', 'this date or time does not exist'],
     ['s/messages?offset=first&wait_seconds=500', 'wait_seconds must be a number from 0 to 30'],
     ['q/messages?offset=first', "queue 'q' is not a stream, so its messages have no offsets"],
   ])('refuses %s', async (path, reason) => {
@@ -82,7 +82,7 @@ describe('GET queues/VHOST/STREAM/messages', () => {
     expect(await summary('offset=first')).toEqual(['a@0,b@1', '2']);
     const { status, body } = await read('offset=2');
     const reason = expect.stringContaining(
-      'records 2 to 3 are lost on all nodes; to skip the gap, read from offset 4 on',
+      'records 2 to 3 are lost on all nodes; to skip the gap, start reading at offset 4',
     );
     expect([status, body]).toEqual([410, { error: 'records_lost', reason }]);
   });
@@ -90,7 +90,7 @@ describe('GET queues/VHOST/STREAM/messages', () => {
   test('is the only way to read: what takes messages away is refused', async () => {
     const unsupported = "not supported by stream queues queue 's' in vhost '/'";
     for (const [method, path, body, refused] of [
-      ['POST', 's/receive', { count: 1 }, "queue 's' in vhost '/' is a stream: its records are read from an offset on"],
+      ['POST', 's/receive', { count: 1 }, "queue 's' in vhost '/' is a stream: read its records by offset"],
       ['POST', 's/get', { count: 1 }, `basic.get ${unsupported}`],
       ['DELETE', 's/contents', undefined, `queue.purge ${unsupported}`],
     ] as const) {

@@ -146,15 +146,15 @@ describe.each([
       'a wrong value',
       'new',
       { settings: { 'retention.ms': '7d' } },
-      "retention.ms must be a whole number from -1, and not '7d'",
+      "retention.ms must be an integer of at least -1, not '7d'",
     ],
-    ['an unknown setting', 'new', { settings: { retention: 1 } }, "there is no topic setting 'retention'"],
+    ['an unknown setting', 'new', { settings: { retention: 1 } }, "unknown topic setting 'retention'"],
     ['a line break in the name', 'a%0Ab', {}, 'line break'],
     ['a name that Kafka forbids', 'a%20b', {}, 'use up to 249 letters'],
     ['an unknown field', 'new', { partition: 1 }, 'unknown field partition'],
-    ['the name of an exchange', 'direct', {}, 'needs the name of an exchange that exists'],
+    ['the name of an exchange', 'direct', {}, 'conflicts with an existing exchange of the same name'],
     ['the name of a stream for a partition', 'taken', { partitions: 2 }, "needs the name 'taken-1' for a partition"],
-    ['fewer partitions', 'two', { partitions: 1 }, "topic 'two' has 2 partitions"],
+    ['fewer partitions', 'two', { partitions: 1 }, "partitions of topic 'two' from 2 to 1"],
     ['more partitions, and a wrong value', 'two', { partitions: 3, settings: { 'flush.ms': 'x' } }, 'flush.ms must be'],
     ['partitions for a plain stream', 'first', { partitions: 2 }, "'first' is a single stream"],
   ])('%s is refused, and nothing changes', async (_what, name, body, reason) => {
@@ -451,7 +451,7 @@ describe.each([
     await change({ kind: 'declare', name, partitions: 1, settings: {}, isOfKafka: false });
     for (const count of [4.5, Number.NaN])
       expect(await change({ kind: 'grow', name, count })).toMatchObject({ error: { code: 'invalid-partitions' } });
-    const tooLong = { error: { detail: expect.stringContaining('more than 255 bytes') } };
+    const tooLong = { error: { detail: expect.stringContaining('longer than 255 bytes') } };
     expect(await change({ kind: 'grow', name, count: 12 })).toMatchObject(tooLong);
     await change({ kind: 'delete', name });
   });

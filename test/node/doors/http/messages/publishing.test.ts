@@ -139,7 +139,9 @@ it('a message with a delay is refused while a node does not know delays', async 
   expect((await older.ask('PUT', 'orders', { durable: true })).status).toBe(201);
   expect(await older.ask('POST', 'orders/messages', 'a', { 'x-delay': '1000' })).toMatchObject({
     status: 400,
-    body: { reason: expect.stringContaining('a delay is available once every node runs this release (not yet: n1)') },
+    body: {
+      reason: expect.stringContaining('a delay is available once every node runs this release (not yet upgraded: n1)'),
+    },
   });
   expect(await older.ask('POST', 'orders/messages', 'a', { 'x-delay': '0' })).toMatchObject({ status: 200 });
   await older.close();
@@ -239,7 +241,7 @@ it('is refused at once, with the reason, while the disk is full', async () => {
   const answer = await world.ask('POST', 'orders/messages', 'x');
   Reflect.deleteProperty(cluster, 'alarm');
   expect(answer.status).toBe(503);
-  expect(answer.body.reason).toBe('publishers have to wait: the disk of n2 is full');
+  expect(answer.body.reason).toBe('publishing is blocked: the disk of n2 is full');
   expect(answer.headers.get('retry-after')).toBe('1');
 });
 

@@ -122,7 +122,7 @@ it.each([
   ['orders/receive', { encoding: 'raw', count: 2 }, 400, 'encoding raw returns a single message'],
   ['nowhere/receive', {}, 404, "no queue 'nowhere' in vhost '/'"],
   ['orders/ack', {}, 400, 'handles must be a list of 1 to 1000 strings'],
-  ['orders/ack', { handles: ['?'] }, 400, 'this is no handle of a received message'],
+  ['orders/ack', { handles: ['?'] }, 400, 'the message handle is invalid'],
   ['orders/nack', { handles: ['lease1'], requeue: false, delay_seconds: 1 }, 400, 'delay_seconds cannot be used when'],
 ])('refuses %s with %j', async (path, body, status, reason) => {
   expect(await world.ask('POST', path, body)).toMatchObject({

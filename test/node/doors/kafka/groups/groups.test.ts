@@ -309,7 +309,7 @@ describe('groups on three nodes', () => {
     const info = { principal, vhost: '/', protocol: 'test', remoteAddress: 'here', clientProperties: {} };
     const operator = new RequestClient(world.brokers[0]!, info);
     const deleting = operator.ask((channel, reply) => channel.deleteQueue('amq.kafka.groups-0', false, false, reply));
-    await expect(deleting).rejects.toThrow("keeps the consumer groups of Kafka's clients");
+    await expect(deleting).rejects.toThrow('stores Kafka consumer groups and cannot be deleted');
     await operator.close();
   });
 
