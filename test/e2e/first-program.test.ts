@@ -1,7 +1,7 @@
-// The README's first program works as described, on nodes as `npm start` runs them.
+// The README's first commands and the manual's first AMQP program work as described, on nodes as `npm start` runs them.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { useCluster } from './support.ts';
@@ -9,27 +9,20 @@ import { useCluster } from './support.ts';
 const cluster = useCluster();
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
-test('the first program ships ten orders through another node', () => {
-  const readme = readFileSync(`${root}README.md`, 'utf8');
-  const program = /```js\n([\s\S]*?)```/.exec(readme)![1]!;
-  const { urls } = cluster();
-  const ported = program.replace(/amqp:\/\/guest:guest@127\.0\.0\.1:567(\d)/g, (_, digit) => urls[Number(digit) - 2]!);
-  expect(ported).not.toBe(program);
+test('the program on the page for RabbitMQ clients publishes and receives an order', () => {
+  const page = readFileSync(`${root}node/docs/protocols/rabbitmq.md`, 'utf8');
+  const program = /```js\n([\s\S]*?)```/.exec(page)![1]!;
+  const input = program.replace('amqp://guest:guest@localhost:5672', cluster().urls[0]!);
+  expect(input).not.toBe(program);
   // The program runs in the checkout, where it finds amqplib.
-  const file = `${root}first-${process.pid}.mjs`;
-  writeFileSync(file, ported);
-  try {
-    const printed = execFileSync(process.execPath, [file], { encoding: 'utf8', timeout: 60_000 });
-    expect(printed.trim().split('\n')).toEqual(Array.from({ length: 10 }, (_, i) => `ship order ${i + 1}`));
-  } finally {
-    rmSync(file);
-  }
+  const options = { cwd: root, input, encoding: 'utf8', timeout: 60_000 } as const;
+  expect(execFileSync(process.execPath, ['--input-type=module'], options)).toBe('paid\n');
 });
 
 test('the first commands of the README publish through one node, and receive through another after the first has died', async () => {
   const lines = readFileSync(`${root}README.md`, 'utf8')
     .split('\n')
-    .filter((line) => line.startsWith('ask'));
+    .filter((line) => line.startsWith('api'));
   const [definition, ...commands] = lines.map((line) =>
     line.replace(/http:\/\/127\.0\.0\.1:1567(\d)/g, (_, digit) => cluster().nodes[Number(digit) - 2]!.http),
   );
