@@ -23,7 +23,7 @@ export const bridgeSettings = {
     1_024,
     0,
     100_000,
-    'The maximum number of idle connections to push targets that a process keeps open.',
+    'The maximum number of idle HTTP connections that a process keeps open for pushes (deliveries of messages to HTTP endpoints).',
   ),
   'bridges.max': integer(
     2_000,
@@ -47,13 +47,13 @@ export const bridgeSettings = {
     4_096,
     1,
     100_000,
-    'The maximum number of in-flight HTTP requests across all pushes in a process. Half of this limit is reserved for pushes that have no request in flight.',
+    'The maximum number of concurrent HTTP requests that a process sends for pushes (deliveries of messages to HTTP endpoints). Half of this limit is reserved for pushes that have no request in flight.',
   ),
   'bridges.bytes.max': bytes(
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the bodies of in-flight push requests, half of which is reserved for pushes with no request in flight. Additional budgets are derived from this value: half of it for read-ahead by shovels and stream pushes (each can always read one message), half for shoveled bodies over 256 KiB, and two halves for messages from remote brokers.',
+    'The memory limit per process for the bodies of HTTP requests that pushes are sending. Half of the limit is reserved for pushes that have no request in flight. This value also sets three separate limits. Shovels and stream pushes may read ahead half this amount, but always at least one message each. Shovels may use half this amount for bodies over 256 KiB. Messages from remote brokers may use the full amount, in two equal pools.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
@@ -65,7 +65,7 @@ export const bridgeSettings = {
     6_000_000,
     KiB,
     32 * MiB,
-    'The maximum size of a request sent by a push that uses the lambda format.',
+    'The maximum size of an HTTP request that a push sends in the lambda format (an AWS Lambda event).',
   ),
   'bridges.answer.bytes.max': bytes(
     MiB,
@@ -77,19 +77,19 @@ export const bridgeSettings = {
     5_000,
     100,
     600_000,
-    "A push leases (locks) each message for the push's request timeout plus this margin.",
+    "While a push delivers a message to an HTTP endpoint, the message is hidden from other consumers. The message stays hidden for up to the push's request timeout plus this margin.",
   ),
   'bridges.probe.milliseconds.max': integer(
     10_000,
     100,
     3_600_000,
-    'The maximum interval between the probe requests that a push sends to a target that is down.',
+    'When the HTTP endpoint of a push is down, the push sends occasional requests to detect its recovery. This is the maximum interval between those requests.',
   ),
   'bridges.probe.depth': integer(
     1_024,
     1,
     2_000,
-    'While its target is down, a push probes it with different messages in turn. This is the number of messages at the head of the queue that the push chooses from.',
+    'When the HTTP endpoint of a push is down, the push tests the endpoint with a different message on each attempt. The push chooses from this many messages at the head of the queue.',
   ),
   'bridges.retry.after.milliseconds.max': integer(
     3_600_000,
@@ -113,13 +113,13 @@ export const bridgeSettings = {
     MiB,
     16 * KiB,
     4 * MiB,
-    'The amount of message data that a shovel reads ahead. Also the limit on the data that all shovels in a process have in flight to one shard.',
+    'The amount of message data that a shovel reads ahead from its source. This value also limits the unconfirmed data that all shovels in a process together send to one shard.',
   ),
   'bridges.shovel.patience.milliseconds': integer(
     1_000,
     100,
     600_000,
-    'After a shovel has been blocked for about this long, it reports the reason and returns all messages except the first to the source.',
+    'After a shovel has been blocked for about this long, it reports the reason. The shovel keeps the first message that it has read and returns the other messages to the source.',
   ),
   'bridges.shovel.reads.max': integer(
     4,
@@ -131,13 +131,13 @@ export const bridgeSettings = {
     256,
     1,
     20_000,
-    'The maximum number of downstream shovels that are followed when checking whether a shoveled message would loop.',
+    'Before a shovel forwards a message, it checks whether other shovels would route the message back in a loop. This is the maximum number of shovels that the check follows.',
   ),
   'bridges.shovel.circle.queues.max': integer(
     65_536,
     1,
     10_000_000,
-    'The maximum number of queues, bindings with selectors, and shovels that are examined when checking whether a shoveled message would loop. If the check exceeds this limit, the shovel waits.',
+    'Before a shovel forwards a message, it checks whether the message would loop. This is the maximum total number of queues, shovels and selector bindings that the check examines. If the check exceeds this limit, the shovel waits.',
   ),
 } as const satisfies Table;
 

@@ -15,13 +15,13 @@ export const deadLetterSettings = {
     256,
     1,
     16_384,
-    'The maximum number of dead letters that one Raft log entry routes.',
+    'Dead letters are routed to their destination queues in batches, with one Raft log entry per batch. This is the maximum number of dead letters in a batch.',
   ),
   'outbox.route.queues.max': integer(
     16_384,
     1,
     65_536,
-    'The maximum number of destination queues for the dead letters that one Raft log entry routes.',
+    'Dead letters are routed in batches, with one Raft log entry per batch. No more dead letters are added to a batch once it has this many destination queues.',
   ),
 } as const satisfies Table;
 

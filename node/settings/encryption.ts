@@ -16,7 +16,7 @@ export const encryptionSettings = {
     '',
     keyPattern,
     keyAllowed,
-    'The previous encryption key, which the node needs for one start after you change encryption.key. If it is set without encryption.key, the node decrypts its existing files and writes new files unencrypted.',
+    'The previous encryption key. After you change encryption.key, provide the previous key here the next time the node starts. If this is set and encryption.key is empty, the node decrypts its existing files and writes new files unencrypted.',
   ),
   'encryption.old.key.file': path('', 'A file that contains the value of encryption.old.key.'),
 } as const satisfies Table;

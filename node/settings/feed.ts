@@ -8,7 +8,7 @@ export const feedSettings = {
     500,
     10,
     60_000,
-    'The interval between the heartbeats that this node sends to another node that reads a queue from it.',
+    'While another node reads a queue from this node, this node sends it heartbeats at this interval.',
   ),
   'feed.silence.milliseconds': integer(
     1500,
@@ -26,13 +26,13 @@ export const feedSettings = {
     1000,
     10,
     60_000,
-    'How long a lagging replica has to catch up to the state already seen by a node that wants to read a queue from it.',
+    'A node may try to read a queue from a remote replica that lags behind the data that the node has already seen. This is how long the read waits for that replica to catch up.',
   ),
   'feed.retry.milliseconds': integer(
     100,
     10,
     60_000,
-    'How long a node waits before it tries again to find a remote replica to read a queue from.',
+    'If a node finds no remote replica to read a queue from, it tries again after this delay.',
   ),
   'feed.avoid.milliseconds': integer(
     2000,
@@ -44,7 +44,7 @@ export const feedSettings = {
     256 * KiB,
     4 * KiB,
     1 * MiB,
-    'The batch size at which a replica sends queue messages to another node that reads from it.',
+    'When another node reads a queue from this node, the messages are sent in batches of about this size.',
   ),
   'feed.query.milliseconds': integer(
     2000,
@@ -62,13 +62,13 @@ export const feedSettings = {
     4 * MiB,
     64 * KiB,
     64 * MiB,
-    'The maximum total size of the messages in flight from this node to another node that requested them.',
+    'Other nodes can fetch messages from the queues that this node stores. This is the maximum amount of message data in flight to each of those nodes.',
   ),
   'feed.questions.max': integer(
     1024,
     16,
     1_000_000,
-    'The maximum number of queue read requests from one other node that can be pending on this node.',
+    'Other nodes can send requests to read the queues that this node stores. This is the maximum number of waiting requests from each node. Further requests are rejected as unavailable.',
   ),
   'feed.entries.bytes.max': bytes(
     8 * MiB,

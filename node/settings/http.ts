@@ -75,14 +75,14 @@ export const httpSettings = {
   'sns.signed': choice(
     'all',
     ['all', 'http'],
-    'Which SNS notifications are signed. With http, notifications delivered to queues are not signed, which saves one RSA signature per publish.',
+    'Which SNS notifications are signed. With the value http, notifications delivered to queues are not signed, which saves one RSA signature per publish.',
   ),
   'sns.subscriptions.max': integer(500, 1, 2_000, 'The maximum number of subscriptions per SNS topic.'),
   'sns.window.bytes': bytes(
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    "The maximum total size of one user's messages in flight from SNS topics to their subscriptions, counting every copy. At the limit, further publishes wait.",
+    "Limits how much data one user can have in flight from SNS topics to their subscriptions. Each copy of a message counts toward the limit. At the limit, the user's further publishes wait.",
   ),
   'http.connections.max': integer(
     4096,
@@ -155,26 +155,26 @@ export const httpSettings = {
     2 * MiB,
     64 * KiB,
     64 * MiB,
-    "The maximum size of a Kafka record's key and headers in an HTTP response. Above the limit, the largest of them are omitted and listed in x-kafka-problem.",
+    "The maximum total size of a Kafka record's key and headers in an HTTP response. Above the limit, the largest of these fields are omitted, and x-kafka-problem lists the omitted fields.",
   ),
   'http.restore.properties.bytes.max': bytes(
     1 * MiB,
     1 * MiB,
     64 * MiB,
-    'The maximum total size of the routing keys and properties of the messages that warren migrate stores in one request.',
+    'The warren migrate command imports messages in batches. This is the maximum total size of the routing keys and message properties in one batch.',
   ),
-  'http.find.milliseconds': integer(250, 1, 10_000, 'The time limit for one step of a message search over HTTP.'),
+  'http.find.milliseconds': integer(250, 1, 10_000, 'A message search over HTTP runs in steps. This is the time limit for one step.'),
   'http.find.messages.max': integer(
     100_000,
     1,
     10_000_000,
-    'The maximum number of messages that one step of a message search examines.',
+    'A message search over HTTP runs in steps. This is the maximum number of messages that one step examines.',
   ),
   'http.find.bytes.max': bytes(
     1 * MiB,
     1 * KiB,
     64 * MiB,
-    'One step of a message search stops when the matching messages reach this total size.',
+    'A message search over HTTP runs in steps. A step ends when the messages that it has found reach this total size.',
   ),
   'http.import.partitions.max': integer(
     200_000,

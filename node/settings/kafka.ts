@@ -168,7 +168,7 @@ export const kafkaSettings = {
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'The maximum total size of the Kafka consumer groups with group.protocol=consumer that one process coordinates. Each partition counts as 32 bytes toward the limit and uses up to 2 KiB of memory.',
+    'Limits the total size of the Kafka consumer groups that one process coordinates. Only groups with group.protocol=consumer are counted. Each partition counts as 32 bytes toward the limit, but uses up to 2 KiB of memory.',
   ),
   'kafka.group.pattern.size.max': integer(
     2_000,
@@ -192,7 +192,7 @@ export const kafkaSettings = {
     160_000,
     16,
     1_600_000,
-    'The maximum number of Kafka transactional IDs per virtual host, divided evenly among 16 slots. When a slot is full, a new ID replaces the least recently used ID.',
+    "The maximum number of Kafka transactional IDs per virtual host. The IDs are spread over 16 buckets, each with a sixteenth of this limit. When a bucket is full, a new ID replaces the bucket's least recently used ID.",
   ),
   'kafka.transaction.id.bytes.max': integer(
     512,
@@ -210,7 +210,7 @@ export const kafkaSettings = {
     1_000_000,
     1_000,
     10_000_000,
-    'The maximum number of rows, of about 150 bytes of memory each, that a Raft group uses to track Kafka transactions. An open or aborted transaction uses one row per partition, and its pending offsets also use rows.',
+    'The maximum number of rows in the table in which each Raft group tracks Kafka transactions. An open or aborted transaction uses one row per partition, and more rows for its pending offset commits. Each row uses about 150 bytes of memory.',
   ),
   'kafka.partitions': integer(
     1,

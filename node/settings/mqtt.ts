@@ -97,13 +97,13 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received packets across all MQTT connections; above it, large packets are received one at a time. The same amount is available separately for unprocessed packets from disconnected clients.',
+    'The memory limit for partially received packets across all MQTT connections. Above the limit, large packets are received one at a time. A second limit of the same size applies to packets that are still unprocessed when their client disconnects.',
   ),
   'mqtt.backlog.bytes.max': bytes(
     64 * KiB,
     1 * KiB,
     16 * MiB,
-    "The maximum total size of one MQTT client's packets that can wait behind a pending subscription or a paused publish. At the limit, the node pauses reading from the client.",
+    "While an MQTT client's subscribe request is pending or its publishing is paused, the node buffers the client's later packets. When the buffer reaches this size, the node pauses reading from the client.",
   ),
   'mqtt.write.buffer.bytes': bytes(
     128 * KiB,
@@ -121,6 +121,6 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The maximum total size of the messages waiting for all slow MQTT clients with clean sessions in a process; a large body that clients share counts once. Above the limit (three quarters of it for QoS 0), each client is limited to mqtt.write.buffer.bytes.',
+    'The memory limit per process for messages that wait for slow MQTT clients with clean sessions. A large message body counts once, even if several clients wait for it. Above the limit, only mqtt.write.buffer.bytes of messages can wait for each client. For QoS 0 messages, this restriction starts at three quarters of the limit.',
   ),
 } as const satisfies Table;

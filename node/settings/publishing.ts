@@ -8,19 +8,19 @@ export const publishingSettings = {
     256 * KiB,
     4 * KiB,
     1 * MiB,
-    'The size at which a batch of published messages is sent to its shard.',
+    'A node sends published messages to each shard (a group of queues that are replicated together) in batches. A batch is complete when it reaches this size.',
   ),
   'publish.batches.inflight.max': integer(
     3,
     1,
     1024,
-    'The maximum number of batches of published messages in flight to one shard.',
+    'A node sends published messages to each shard (a group of queues that are replicated together) in batches. This is the maximum number of batches in flight to one shard.',
   ),
   'publish.large.inflight.bytes': bytes(
     4 * MiB,
     0,
     1 * GiB,
-    'While no small messages are being published, large messages can exceed publish.batches.inflight.max until this many bytes are in flight to one shard. 0 always enforces the batch limit.',
+    'Lets a node send more batches than publish.batches.inflight.max when only large messages are being published. The node sends extra batches until this many bytes are in flight to one shard. 0 disables the extra batches.',
   ),
   'publish.window.bytes': bytes(
     16 * MiB,
@@ -44,7 +44,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'How long a new publish/subscribe subscription, such as an MQTT subscription, waits for an unresponsive process in the cluster.',
+    'The maximum time that a new subscription, such as an MQTT subscription, is delayed when a Warren process in the cluster does not respond.',
   ),
   'broadcast.backlog.max': integer(
     100_000,
@@ -68,7 +68,7 @@ export const publishingSettings = {
     5,
     0,
     1000,
-    'The maximum time that a node delays consumer acknowledgements to replicate them in batches, as long as the consumer can still receive more messages. 0 disables the delay.',
+    'A node delays consumer acknowledgements by up to this long so that it can replicate them in batches. The delay applies only while the consumer can still receive more messages. 0 disables the delay.',
   ),
   'large.bytes.at.once': bytes(
     512 * KiB,
@@ -86,13 +86,13 @@ export const publishingSettings = {
     50,
     0,
     1000,
-    'The maximum pause after each 256 KiB chunk when a large message is published under load; each pause lasts as long as the chunk took to send. 0 disables the pauses.',
+    'Under load, the node replicates a large published message in 256 KiB chunks and pauses after each chunk. Each pause lasts as long as the chunk took to send, up to this maximum. 0 disables the pauses.',
   ),
   'large.parts.at.once': integer(
     4,
     0,
     1000,
-    'The number of 256 KiB chunks of a large published message that are sent before the node starts to pause between chunks (see large.part.rest.milliseconds.max).',
+    'A large published message is sent in 256 KiB chunks. The node sends this many chunks before it starts to pause between chunks (see large.part.rest.milliseconds.max).',
   ),
 } as const satisfies Table;
 

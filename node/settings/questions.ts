@@ -26,7 +26,7 @@ export const questionSettings = {
     256,
     16,
     1_000_000,
-    'The maximum number of requests from one other node that this node handles concurrently.',
+    'The maximum number of requests that this node handles concurrently for each other node. Further requests are dropped, and the requesting node resends them.',
   ),
   'question.kept.bytes.max': bytes(
     32 * MiB,

@@ -34,13 +34,13 @@ export const redisSettings = {
     1_800_000,
     0,
     86_400_000,
-    'The send timeout for a Redis client that has popped or moved list elements or read stream entries. It replaces amqp.send.timeout.milliseconds for that client if that setting is shorter.',
+    'How long a Redis worker may leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements or read stream entries. If amqp.send.timeout.milliseconds is longer, that timeout applies instead.',
   ),
   'redis.drain.milliseconds': integer(
     60_000,
     0,
     3_600_000,
-    'The time that a Redis client has to read its remaining list elements or stream entries when either side closes the connection. After QUIT, it applies to all remaining replies.',
+    'When a Redis connection is closing, the client has this long to read the list elements or stream entries that were already sent to it. After QUIT, the client has this long to read all remaining replies.',
   ),
   'redis.list.idle.milliseconds': integer(
     60_000,
@@ -58,7 +58,7 @@ export const redisSettings = {
     65_536,
     16,
     1_000_000,
-    'The maximum total number of keys that the Redis clients of a process watch or block on. Above the limit, each client can still use eight keys.',
+    'The maximum total number of keys that the Redis clients of one process can WATCH or wait for in blocking commands. When the limit is reached, each client can still watch or wait for up to eight keys.',
   ),
   'redis.reply.elements.max': integer(
     1_000_000,
@@ -85,13 +85,13 @@ export const redisSettings = {
     100_000,
     8,
     1_000_000,
-    'The maximum total number of Redis channel and pattern subscriptions per process and virtual host. Above the limit, each client can still have eight subscriptions.',
+    'The maximum total number of Redis channel and pattern subscriptions per process and virtual host. When the limit is reached, each client can still have up to eight subscriptions.',
   ),
   'redis.patterns.max': integer(
     10_000,
     0,
     100_000,
-    'The maximum number of distinct Redis subscription patterns per process and virtual host; every published message is compared with all of them. A pattern counts as one, plus one for each [ and for each byte between two asterisks.',
+    'The maximum number of distinct Redis subscription patterns per process and virtual host. Every published message is compared with all patterns. A complex pattern counts as several patterns: each [ character adds one, and so does each byte between the first and last asterisk.',
   ),
   'redis.subscriber.bytes.max': bytes(
     32 * MiB,
@@ -103,7 +103,7 @@ export const redisSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The maximum total size of the Pub/Sub messages waiting for all slow Redis clients in a process; a large body that clients share counts once. Above the limit, each client is limited to redis.write.buffer.bytes.',
+    'The memory limit per process for Pub/Sub messages that wait for slow Redis clients. A large message body counts once, even if several clients wait for it. Above the limit, only redis.write.buffer.bytes of messages can wait for each client.',
   ),
   'redis.replies.bytes.max': bytes(
     512 * MiB,
@@ -121,7 +121,7 @@ export const redisSettings = {
     65_536,
     1,
     100_000,
-    'The maximum number of Redis commands between MULTI and EXEC; a command counts once per key, and INFO, CONFIG, COMMAND and CLIENT count as 256 each. Also the maximum number of keys in DEL or EXISTS.',
+    'The maximum number of Redis commands between MULTI and EXEC. A command with several keys counts once per key. Each INFO, CONFIG, COMMAND or CLIENT command counts as 256 commands. This value also limits the number of keys in one DEL or EXISTS command.',
   ),
   'redis.transaction.bytes.max': bytes(
     64 * MiB,
@@ -139,19 +139,19 @@ export const redisSettings = {
     64 * MiB,
     1 * MiB,
     1 * GiB,
-    'The maximum total size of the commands queued for a Redis client that is not reading its replies or is blocked in BRPOP. At the limit, the node pauses reading from the client.',
+    "While a Redis client is blocked in BRPOP or is not reading its replies, the node buffers the client's later commands. When the buffer reaches this size, the node pauses reading from the client.",
   ),
   'redis.backlog.bytes.max': bytes(
     1 * MiB,
     16 * KiB,
     16 * MiB,
-    "The maximum total size of a Redis client's queued commands before the node pauses reading from it, except where redis.pipeline.bytes.max applies. Also the maximum total size of the client's commands that are executed concurrently.",
+    "The node pauses reading from a Redis client when the client's queued commands reach this total size. For a client that is blocked or is not reading its replies, redis.pipeline.bytes.max applies instead. This value also limits the total size of the commands that run concurrently for one client.",
   ),
   'redis.assembly.bytes.max': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for incoming commands across all Redis connections; above it, large commands are received one at a time. The same amount is available separately for unprocessed commands from disconnected clients.',
+    'The memory limit for incoming commands across all Redis connections. Above the limit, large commands are received one at a time. A second limit of the same size applies to commands that are still unprocessed when their client disconnects.',
   ),
   'redis.write.buffer.bytes': bytes(
     256 * KiB,

@@ -22,7 +22,7 @@ export const replicationSettings = {
     2,
     0,
     64,
-    'The minimum number of shards per process; the cluster adds shards until it has this many for each process of its nodes. Shards in excess of both this minimum and the `shards` setting are removed once they are empty.',
+    'The minimum number of shards (Raft groups that store queues) per process. The cluster adds shards when processes join. When processes leave, the cluster removes surplus shards once they are empty, but keeps at least the number in the `shards` setting.',
   ),
   'metadata.voters.max': integer(
     7,
@@ -113,7 +113,7 @@ export const replicationSettings = {
     1000,
     1,
     1_000_000,
-    "The maximum number of publish batches that can wait at a leader while the leader's copy of the cluster metadata catches up.",
+    "While a shard leader's copy of the cluster metadata is out of date, batches of published messages wait at that leader. This is the maximum number of waiting batches. The leader rejects further batches.",
   ),
 } as const satisfies Table;
 

@@ -46,7 +46,7 @@ export const statisticsSettings = {
     2_000,
     0,
     1_000_000,
-    'The maximum number of topic chart series for which the last ten minutes are kept. Each active topic uses two series, plus one for the lag of each of its consumer groups.',
+    'The maximum number of time series that are kept for topic charts. Each series covers the last ten minutes. An active topic uses two series, plus one series for the lag of each consumer group.',
   ),
   'statistics.lags.max': integer(
     1_000,
@@ -64,7 +64,7 @@ export const statisticsSettings = {
     3,
     0,
     3,
-    'The number of node failures that a cluster of five or more nodes should survive. Warren reports a finding if the cluster is configured to survive fewer failures although it has enough nodes to survive more.',
+    'The number of node failures that a cluster of five or more nodes should survive. Warren reports a finding (a warning) if the cluster survives fewer failures and its existing nodes would allow a safer configuration.',
   ),
   'findings.push.milliseconds': integer(
     5_000,

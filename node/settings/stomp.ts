@@ -76,7 +76,7 @@ export const stompSettings = {
     32,
     1,
     1_000,
-    'The maximum number of subscriptions to the same topic, or to overlapping wildcard patterns, that one STOMP connection can have without a backing queue. Each further subscription gets its own queue.',
+    'Limits the subscriptions of one STOMP connection that use the same topic or overlapping wildcard patterns. Up to this many of these subscriptions receive messages directly, without a queue. Each further subscription gets its own queue.',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'The maximum number of destinations in one STOMP frame.'),
   'stomp.browse.messages.max': integer(
@@ -114,13 +114,13 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received frames and open transactions across all STOMP connections; above it, large frames are received one at a time. The same amount is available separately for unprocessed frames from disconnected clients.',
+    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, large frames are received one at a time. A second limit of the same size applies to frames that are still unprocessed when their client disconnects.',
   ),
   'stomp.backlog.bytes.max': bytes(
     64 * KiB,
     1 * KiB,
     16 * MiB,
-    "The maximum total size of one STOMP client's frames that can wait behind a pending subscription or a paused publish. At the limit, the node pauses reading from the client.",
+    "While a STOMP client's subscribe request is pending or its publishing is paused, the node buffers the client's later frames. When the buffer reaches this size, the node pauses reading from the client.",
   ),
   'stomp.write.buffer.bytes': bytes(
     128 * KiB,
@@ -138,6 +138,6 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The maximum total size of the ack:auto topic messages waiting for all slow STOMP clients in a process; a large body that clients share counts once. Above the limit, each client is limited to stomp.write.buffer.bytes.',
+    'The memory limit per process for topic messages that wait for slow STOMP clients with ack:auto. A large message body counts once, even if several clients wait for it. Above the limit, only stomp.write.buffer.bytes of messages can wait for each client.',
   ),
 } as const satisfies Table;
