@@ -194,7 +194,7 @@ function checkTogether(settings: Settings, nodesCount: number, ports: readonly L
   must(
     settings['node.processes'] === '1' || settings['cluster.secret'] !== '',
     'cluster.secret',
-    "16 or more characters when node.processes is not 1, because a node's processes use it to authenticate each other",
+    "16 or more characters when node.processes is not 1, because a node's processes authenticate each other with this secret",
   );
   for (const { key, port } of ports)
     must(port <= 65_535, key, `lower, because one of the node's processes would need port ${port}`);

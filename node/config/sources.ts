@@ -366,8 +366,7 @@ function inFormerFolder(config: NodeConfig, given: Values, notes: readonly Note[
   const former = resolve(written, config.name);
   if ((written === value && inHome(value) === value) || existsSync(config.dataFolder) || !existsSync(former))
     return { config, notes };
-  const text =
-    'the name of the data directory includes a literal quote, comment, newline or ~ from data.folder. Stop the node and rename the directory';
+  const text = `the node is using the data directory ${JSON.stringify(former)}, because an earlier version of Warren treated quotes, comments, newlines and ~ in data.folder as part of the path. To use the intended path, stop the node and rename the directory to ${JSON.stringify(config.dataFolder)}`;
   return {
     config: { ...config, dataFolder: former },
     notes: [...notes, { text, details: { folder: former, to: config.dataFolder } }],

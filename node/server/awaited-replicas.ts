@@ -60,16 +60,16 @@ export function awaitedReplicas(status: Status, beganEmpty: boolean): string | n
     return takesReplicas && living < replicasWanted;
   });
   if (awaited.length > 0)
-    return `this node is new, and replicas are still pending for ${awaited.length} of ${placements.length} shards`;
+    return `this node is new, and is still waiting to receive replicas of ${awaited.length} of ${placements.length} shards`;
   // The next move may be one to this node. But one that began with replicas may have joined long ago, and must not wait for others.
   const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
   const isMoving = ({ voters, target, leader }: Status['placements'][number]) =>
     leader !== 0 && target?.every((one) => isUp(one) && (voters.includes(one) || !zones.low.includes(one)));
   if (takesReplicas && beganEmpty && placements.some(isMoving))
-    return 'this node is new, and replicas are still moving';
+    return 'this node is new, and replicas are still moving between the nodes';
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);
   return canLeave && nodes.some((one) => isLost(one.node))
-    ? 'this node is new, and a lost node has not left the cluster yet'
+    ? 'this node is new, and an unreachable node that is being removed has not left the cluster yet'
     : null;
 }

@@ -96,7 +96,7 @@ export function createBridges(
       if (!place.own.isCertain && !guard.isOwnBroker(place))
         return guard.refusal(place) ?? (place.tls && files.refusal(place.tls, vhost));
       return place.mechanism === 'EXTERNAL'
-        ? 'the URI points to this cluster, where a bridge cannot log in with a certificate: specify a user and password, or use amqp:///VHOST without a host'
+        ? 'the URI points to this cluster, and a shovel or federation link cannot log in to its own cluster with a certificate: specify a user and password, or use amqp:///VHOST without a host'
         : null;
     },
   };

@@ -129,7 +129,7 @@ function takeDataFolder(config: NodeConfig, self: ProcessName): DataFolderResult
     if (refused !== null) return { ok: false, error: refused };
     makeFolder(path);
     const incarnation = takeIncarnation(path, self);
-    if (incarnation === null) return { ok: false, error: `data directory ${path}: another process is starting in it` };
+    if (incarnation === null) return { ok: false, error: `data directory ${path}: another Warren process is starting with this directory` };
     replaceFile(path, 'pid', `${pidToStop(config, self)}\n`);
     return { ok: true, folder: openedFolder(config, found.identity, incarnation, self) };
   } catch (error) {
@@ -175,11 +175,11 @@ function openedFolder(config: NodeConfig, found: Identity | null, first: number,
       rmSync(join(path, 'joining'), { force: true });
     },
     begin() {
-      if (identity === null) throw new Error('a data directory without an identity has no store');
+      if (identity === null) throw new Error('internal error: cannot create the message store before the data directory has an identity file');
       if (!identity.begun) identity = writeIdentity(path, { ...identity, begun: true });
     },
     rescue() {
-      if (identity === null) throw new Error('a data directory without an identity has nothing to rescue');
+      if (identity === null) throw new Error('internal error: cannot enter rescue mode, because the data directory has no identity file');
       if (identity.isRescued !== true) identity = writeIdentity(path, { ...identity, isRescued: true });
     },
     markSecondCluster() {
@@ -244,7 +244,7 @@ function inspect(path: string): Found | string {
     return { identity: null, owner: livingOwner(path) };
   }
   // The first incarnation is durable before the identity, and each file outlives the creation of the next. Without any, numbers would repeat.
-  if (incarnations(path).length === 0) return `data directory ${path}: damaged, its incarnation file is missing`;
+  if (incarnations(path).length === 0) return `data directory ${path}: damaged: its incarnation file is missing. The node needs this file, which counts its restarts, to start safely`;
   const identity = readIdentity(path);
   if (
     typeof identity === 'object' &&
@@ -325,15 +325,15 @@ function refusal(config: NodeConfig, found: Found): string | null {
     if (refused !== null) return `${at} ${refused}`;
     if (!isRescue && existsSync(join(config.dataFolder, secondClusterFile))) return secondClusterText(config);
     if (identity.isRescued === true && !isRescue)
-      return `${at} its node has run in rescue mode and can never rejoin its cluster. To back up the data, start the node with --cluster.rescue accept-loss. For a new node, use an empty directory`;
+      return `${at} was used in rescue mode (cluster.rescue), so this node can never rejoin its cluster. To back up the data, start the node with --cluster.rescue accept-loss. For a new node, use an empty directory`;
   }
   return owner === null ? null : `${at} in use by process ${owner.pid}`;
 }
 
 const secondClusterText = ({ dataFolder, name }: NodeConfig): string =>
-  `data directory ${dataFolder}: node ${name} formed a second cluster in an empty directory, while its earlier cluster still expects it. ` +
-  'Replace the node in that cluster (warren cluster replace). To save the messages in this directory, start the node with ' +
-  `--cluster.rescue accept-loss and back it up. If the earlier cluster is obsolete, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
+  `data directory ${dataFolder}: node ${name} formed a second cluster when it started with an empty directory, but the node is still a member of its earlier cluster. ` +
+  'Replace the node in the earlier cluster (warren cluster replace). To save the messages in this directory, start the node with ' +
+  `--cluster.rescue accept-loss and run warren backup. If the earlier cluster is obsolete, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
 
 function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, identity: Identity): string | null {
   if (join !== null)

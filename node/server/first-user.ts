@@ -67,7 +67,7 @@ export function loopbackUsersOf(
   if (!existsSync(file)) return users;
   log.warn(
     { user },
-    'RABBITMQ_DEFAULT_PASS allows this user to log in from any address with a well-known password, and Kafka clients to connect without authentication. Use this only for tests. To prevent it, set loopback.users = guest',
+    'because RABBITMQ_DEFAULT_PASS is set, this user can log in from any address with a well-known password, and Kafka clients can connect without authentication. Use this configuration only for tests. To allow only local logins, set loopback.users = guest',
   );
   return [];
 }

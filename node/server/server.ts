@@ -169,7 +169,7 @@ class Server implements NodeServer {
       phase,
       health: healthOf(phase, status, formingWith),
       readiness: readinessOf(phase, status, formingWith),
-      alone: phase === 'running' ? parts!.alone() : 'the first process is not serving clients yet',
+      alone: phase === 'running' ? parts!.alone() : "this node's first process is not serving clients yet",
       cannotLeave: this.#cannotLeave,
     });
   }

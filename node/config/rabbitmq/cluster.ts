@@ -87,7 +87,7 @@ export const clusterRules: Rules = {
   queue_leader_locator: unused('Warren spreads queue leaders across the nodes automatically'),
   'quorum_queue.property_equivalence.relaxed_checks_on_redeclaration': only(
     ['false'],
-    'a declaration must specify the type of the existing queue. Classic queues are replicated too, so declare the queue with the type that its clients use',
+    'Warren rejects a declaration whose queue type differs from that of the existing queue. Create each queue with the type that its clients declare; classic queues are replicated too',
   ),
   default_queue_type: (value) =>
     value === 'classic' || value === 'quorum'

@@ -19,7 +19,7 @@ import {
 const ownServer = 'Warren has its own HTTP server, which the http.* settings configure';
 const noClients = only(
   ['false', 'verify_none'],
-  'the HTTPS ports do not request client certificates. Put a proxy in front of them',
+  'the HTTPS ports do not request client certificates. To require certificates, put a proxy in front of these ports',
 );
 
 /** The older form of `management.tcp.` and `management.ssl.`. */

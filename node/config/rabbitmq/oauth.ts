@@ -66,7 +66,7 @@ const ofUi =
   (value, others, rest) =>
     others.value('management.oauth_enabled') === 'true'
       ? rule(value, others, rest)
-      : { unused: 'management.oauth_enabled is not true' };
+      : { unused: 'this key applies only when management.oauth_enabled = true' };
 const parameter =
   (key: 'oauth.authorization.parameters' | 'oauth.token.parameters'): Rule =>
   (value, _, name) => ({ sets: [[key, `${name}=${value}`]] });
