@@ -9,7 +9,7 @@ const storeFlags: Flags = {
   },
   's3-addressing': {
     value: 'STYLE',
-    about: 'virtual, path or auto; auto uses virtual-hosted style for Amazon S3 and path style for other servers',
+    about: 'the S3 URL style: "virtual", "path" or "auto". "auto" uses virtual-hosted URLs for Amazon S3 and path-style URLs for other servers',
   },
   patience: {
     value: 'SECONDS',
@@ -25,7 +25,7 @@ const keyFlag: Flags = {
 const backupFlag: Flags = { backup: { value: 'ID', about: 'the backup to use; default: the latest matching backup' } };
 const vhost = {
   value: 'VHOST',
-  about: 'only this virtual host; with --topic or --queue, the virtual host of that topic or queue (default: /)',
+  about: 'only this virtual host. With --topic or --queue, this flag specifies where that topic or queue is, and defaults to /',
 };
 const where =
   'DIR can also be s3://BUCKET/PREFIX. The credentials and region come from the AWS environment variables, a profile or an IAM role.';
@@ -48,7 +48,7 @@ export const backupCommand: Command = {
         survivors: {
           value: 'HOST:PORT,…',
           about:
-            'the other surviving nodes, when recovering with cluster.rescue; each queue and stream is read from its newest replica',
+            'the addresses of the other surviving nodes, if you are recovering a cluster with the cluster.rescue setting. Each queue and stream is read from its most up-to-date replica',
         },
         full: { about: 'copies all stream records, including those in earlier backups' },
         ...storeFlags,
@@ -114,7 +114,7 @@ export const restoreCommand: Command = {
         'max-age': {
           value: 'AGE',
           about:
-            'a longer retention time for topics whose restored records would otherwise expire immediately: 30d, or forever',
+            'a longer retention time for restored topics, such as 30d or forever. Use this flag if the restored records would otherwise expire immediately',
         },
         ...keyFlag,
         ...storeFlags,

@@ -17,7 +17,7 @@ const groupProtocol: Flag = {
 /** For actions whose `--user` is not who asks. */
 const login: Flag = {
   value: 'NAME',
-  about: 'the user to log in as; default: WARREN_CLI_USER, then the value of --user if a password is given, then guest',
+  about: 'the user to log in as; default: WARREN_CLI_USER. If that variable is not set, the default is the value of --user when you give a password, and guest otherwise',
 };
 const limited: Flags = {
   user: { value: 'USER', about: 'the user to which the limit applies' },
@@ -25,7 +25,7 @@ const limited: Flags = {
   vhost: { value: 'VHOST', about: 'the virtual host to which the limit applies' },
 };
 const scram: Flag = {
-  about: 'allows SCRAM logins; if a disk is stolen, the stored SCRAM keys make the password faster to crack',
+  about: 'allows the user to log in with SCRAM. The stored SCRAM keys make the password faster to crack if a disk is stolen',
 };
 const sort = (columns: string): Flag => ({
   value: 'COLUMN',
@@ -315,7 +315,7 @@ export const commands: Readonly<Record<string, Command>> = {
           number: {
             value: 'NUMBER',
             about:
-              'aborts the transaction only if it has this number in the list; default: the currently open transaction',
+              'the transaction number that "warren transactions" shows, so that a newer transaction is not aborted by mistake; default: the currently open transaction',
           },
         },
       },
@@ -810,7 +810,7 @@ export const commands: Readonly<Record<string, Command>> = {
     },
     examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica on the node at that address']],
     notes: [
-      'Use this command for a halted replica; "warren health" lists halted replicas and the cause. The request ' +
+      'Use this command for a replica that has halted after an error; "warren health" shows the cause. The request ' +
         "is rejected unless another node is the group's leader and all other nodes are reachable.",
     ],
     load: async () => (await import('./commands/rebuild.ts')).rebuild,

@@ -14,7 +14,7 @@ export async function noteOpenTransaction({ api, vhost, words: [topic], printer 
   if (id !== undefined)
     printer.note(
       printable(
-        `the open transaction of '${id}' blocks the records that were written after it began: see "warren transactions"`,
+        `records written since the open transaction of '${id}' began cannot be read until that transaction ends: see "warren transactions"`,
       ),
     );
 }

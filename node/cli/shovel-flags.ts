@@ -8,7 +8,7 @@ export const uriFlags = (field: string, about: string): Flags => ({
   [field]: { value: 'URI', about: `${about}: amqp://USER:PASSWORD@HOST/VHOST`, repeats: true },
   [`${field}-file`]: {
     value: 'FILE',
-    about: 'a file with that URI, which keeps the password out of the process list',
+    about: 'a file that contains the URI; use this flag to keep the password out of the process list',
     repeats: true,
   },
 });
@@ -72,17 +72,17 @@ export const upstreamFieldFlags: Flags = {
   ...remoteFlags,
   'max-hops': {
     value: 'COUNT',
-    about: 'the maximum number of exchange links that a message may pass through; default: 1',
+    about: 'for federated exchanges: the maximum number of links that a message may pass through; default: 1',
   },
   'queue-type': {
     value: 'TYPE',
-    about: 'the type of the queue that an exchange link declares on the upstream broker; default: classic',
+    about: 'for federated exchanges: the type of the queue that the link declares on the upstream broker; default: classic',
     choices: ['classic', 'quorum'],
   },
   expires: {
     value: 'MILLISECONDS',
-    about: "deletes an exchange link's upstream queue after the link has been disconnected for this time",
+    about: "for federated exchanges: how long the link's queue on the upstream broker is kept after the link disconnects",
   },
-  'message-ttl': { value: 'MILLISECONDS', about: "the message TTL in an exchange link's upstream queue" },
+  'message-ttl': { value: 'MILLISECONDS', about: "for federated exchanges: the message TTL in the link's queue on the upstream broker" },
   paused: { about: 'pauses the upstream, so that its links move nothing until you resume it' },
 };

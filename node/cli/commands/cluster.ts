@@ -76,7 +76,7 @@ export const cluster: Programs = {
     else printer.line(replicationText(state));
     if (!isJson && state.pending > 0)
       printer.line(
-        'The shards are updated in the background while their nodes are running. Run "warren cluster replication" to see the progress.',
+        'The replicas are added or removed in the background. A shard may have to wait for a node that is down. Run "warren cluster replication" to see the progress.',
       );
     return given.has('wait') && state.pending > 0 ? 1 : 0;
   },
@@ -217,7 +217,7 @@ export function joinText(view: ClusterView, given: string, replaces: string | nu
     '',
     `  WARREN_CLUSTER_SECRET=… ${joinCommand(view, given, replaces)}`,
     '',
-    'Use the same cluster.secret as the other nodes. "warren start" stores its secret in the file "secret" in its data directory.',
+    'Use the same cluster.secret as the other nodes. For a cluster created by "warren start", the secret is in the file "secret" in the data directory.',
     'Also add the other settings that your nodes use, such as TLS and OAuth. "warren doctor" reports security settings that differ.',
     'Run "warren cluster status" to see the progress.',
   ].join('\n');

@@ -28,8 +28,9 @@ export const definitions: Programs = {
       printer.note(
         'warren: an import of this export will skip inactive ' +
           `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} ` +
-          `(${inactive.length}): their user was deleted, the cluster secret has changed, or an older release ` +
-          'stored them',
+          `(${inactive.length}). A definition is inactive if the user that it runs as was deleted, or if the ` +
+          'cluster cannot read it (after a change of cluster.secret, or because an older release stored it). ' +
+          'Create these definitions again after the import',
       );
     if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))
       printer.note(

@@ -78,7 +78,7 @@ export const migrate: Programs = {
       stoppedAt = performance.now();
       stopping.abort();
       printer.note(
-        'stopping after the messages in flight are stored. Press Ctrl-C again to requeue them on the source broker instead',
+        'stopping once Warren has stored the messages in flight. Press Ctrl-C again to stop now and requeue those messages on the source broker',
       );
       setTimeout(abort, address.timeoutMilliseconds).unref();
     };
@@ -269,7 +269,7 @@ class Migration {
     }
     // Clients that make and delete empty queues must not hold up the end.
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
-    return missed.map((queue) => `${labelOf(queue)}: the queue has just disappeared from the management API's list`);
+    return missed.map((queue) => `${labelOf(queue)}: may still have messages: the source broker has just stopped listing this queue`);
   }
 
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */
@@ -283,7 +283,7 @@ class Migration {
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
     return [...survey.waiting].map(
       ([queue, ready]) =>
-        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the source broker delivered none of them'}`,
+        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the source broker did not deliver these messages to this command'}`,
     );
   }
 
@@ -421,10 +421,10 @@ class Migration {
         'stream records are not migrated: consume them from the source broker, then add --leave-streams',
       retained.length > 0 &&
         !given.has('leave-retained') &&
-        'retained MQTT messages may be missing: see above, or add --leave-retained to accept this',
+        'some retained MQTT messages may not have been copied: see the reasons above, or add --leave-retained to finish without those messages',
       different.length > 0 &&
         !given.has('skip-unsupported') &&
-        'the definitions differ between the brokers: change them to match, or add --skip-unsupported to keep the definitions on Warren',
+        'the definitions differ between the brokers: change the definitions to match, or add --skip-unsupported to accept the differences',
       refusal !== null && `the last import failed: ${refusal}`,
     ].filter((reason) => reason !== false);
     if (reasons.length > 0) throw new CommandError(`migration incomplete: ${reasons.join('; ')}`);

@@ -61,8 +61,8 @@ export const restore: Programs = {
     else if (isRepeated)
       printer.line(
         `${wish!.topic === undefined ? 'queue' : 'topic'} '${wish!.as ?? wish!.topic ?? wish!.queue}' has ` +
-          `already been restored from ${from}, so nothing was added. To restore it again, use --as or delete it ` +
-          'first',
+          `already been restored from ${from}, so nothing was added. To restore another copy, choose a new ` +
+          'name with --as, or delete the existing copy first',
       );
     else
       printer.line(

@@ -66,7 +66,7 @@ function progressText({ state, older_nodes: older, machine_version: version }: U
     case 'none':
       return version === null
         ? 'the upgrade has not started: all nodes run an older release than this command'
-        : 'no upgrade is in progress: all features of this release are enabled, and nodes cannot be rolled back to a release without them';
+        : 'no upgrade is in progress: all features of this release are enabled, and nodes cannot be rolled back to a release that lacks these features';
     case 'replacing':
       return `the upgrade is in progress, and nodes can still be rolled back. Not upgraded yet: ${older.join(', ')}`;
     case 'held':
@@ -85,7 +85,7 @@ function holdText({ state, hold }: UpgradeState): string {
   if (hold.hours === null)
     return (
       `${which} is on hold indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +
-      'value. Run "warren upgrade hold" to set it'
+      'value. Run "warren upgrade hold" to set a time limit'
     );
   if (hold.until !== null) return `${which} is on hold until ${hold.until}`;
   return `${which} is on hold until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;

@@ -137,7 +137,7 @@ class Check {
     );
     if (!isComplete)
       this.blocked.push({
-        what: 'The check stopped after these problems',
+        what: 'The check stopped early, so there may be more problems',
         step: 'Fix the problems and run the check again.',
       });
     this.differences.push(...notesOf(skipped, 'The import skips this definition. Check that no client depends on it.'));
@@ -211,8 +211,8 @@ class Check {
     const exclusive = queues.filter((queue) => queue.exclusive === true && !isMqttSession(queue)).map(labelOf);
     if (exclusive.length > 0)
       this.differences.push({
-        what: `Exclusive queues do not move, because their clients declare them: ${named(exclusive)}`,
-        step: 'Connect these clients to both brokers until the last publisher has moved.',
+        what: `Exclusive queues are not migrated, because each belongs to the client connection that declared it: ${named(exclusive)}`,
+        step: 'Connect the clients that use these queues to both brokers until the last publisher has moved.',
       });
   }
 

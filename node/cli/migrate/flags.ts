@@ -12,13 +12,13 @@ export const otherFlags: Flags = {
   'from-amqp': {
     value: 'HOST:PORT',
     about:
-      "the source broker's AMQP address, if its host differs from the management API's; use amqps://HOST:PORT for TLS",
+      "the source broker's AMQP address; required if AMQP and the management API are on different hosts. Use amqps://HOST:PORT for TLS",
   },
   'from-mqtt': {
     value: 'ADDRESSES',
     about:
-      "the source broker's MQTT address (HOST:PORT or mqtts://HOST:PORT), if its host differs; specify one " +
-      'address for each node in --from-nodes',
+      "the source broker's MQTT address (HOST:PORT or mqtts://HOST:PORT); required if MQTT and the " +
+      'management API are on different hosts. Specify one address for each node in --from-nodes',
   },
   'retained-topics': {
     value: 'FILE',
@@ -33,25 +33,25 @@ export const otherFlags: Flags = {
   timeout: {
     value: 'SECONDS',
     about:
-      'how long to wait for an AMQP response, for a queue that cannot be emptied, and for messages in flight after Ctrl-C; default: 30',
+      'the timeout for AMQP responses. The command also waits this long for a queue that it cannot empty, and for messages in flight after Ctrl-C; default: 30',
   },
   'statistics-age': {
     value: 'SECONDS',
-    about: "the maximum time by which the source broker's management statistics lag behind; default: 15",
+    about: "how far out of date the message counts in the source broker's management API can be; default: 15",
   },
 };
 
 export const endFlags: Flags = {
   once: {
     about:
-      'exits when all queues are empty, even if clients are still connected; a continuous publisher keeps the command running',
+      'exits when all source queues are empty, even if clients are still connected. The command may never exit while a client keeps publishing',
   },
   'skip-unsupported': {
     about: 'skips definitions that Warren does not support, and accepts definitions that differ between the brokers',
   },
-  'leave-streams': { about: 'accepts that stream records remain on the source broker' },
-  'leave-retained': { about: 'accepts that some retained MQTT messages may not be copied' },
+  'leave-streams': { about: 'lets the migration finish although stream records remain on the source broker' },
+  'leave-retained': { about: 'lets the migration finish although some retained MQTT messages may not have been copied' },
   'ignore-delivery-limits': {
-    about: 'also migrates queues whose delivery limit could drop a message if this command fails',
+    about: 'also migrates queues with a low delivery limit. If this command fails, the source broker may drop messages that reach the limit',
   },
 };

@@ -49,19 +49,19 @@ export function createLimitCheck(
         const needsConsumers = canExpire || dropsWithoutConsumers(queue);
         if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
           return (
-            `its dead letters would not reach the consumers of ${labelOf(queue)}, which are still connected to ` +
+            `this queue's dead letters would not reach the consumers of ${labelOf(queue)}, which are still connected to ` +
             'the source broker: move those consumers first'
           );
       }
       const difference = await compareReached(there, reached, routes, owns);
-      if (difference !== null) return `Warren could drop its dead letters if they reach ${difference}`;
+      if (difference !== null) return `Warren could drop this queue's dead letters if they reach ${difference}`;
       for (const queue of reached.queues) if (hasExpiry(queue)) await target.keepAlive(queue);
       for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
             `the moved messages expire at the same time, so ${labelOf(own)} may exceed its length limit and ` +
-              'drop their dead letters. Remove the limit on both brokers until the dead letters are consumed',
+              'drop the resulting dead letters. Remove the limit on both brokers until the dead letters are consumed',
           );
       }
       return null;
@@ -71,14 +71,14 @@ export function createLimitCheck(
   return async (queue, source, hasExpirations) => {
     const own = await target.describe(queue);
     const stricter = await compareQueue(there, queue, own, false);
-    if (stricter !== null) throw new Error(`Warren could drop its messages: ${stricter}`);
+    if (stricter !== null) throw new Error(`Warren could drop this queue's messages: ${stricter}`);
     const canExpire = hasExpirations || hasTimeToLive(queue);
     const route = hasDeadLetters(queue) ? await checkRoute({ start: queue, source, canExpire }) : null;
     if (route !== null) throw new Error(route);
     if (canExpire && hasDeadLetters(queue))
       note(
         `${labelOf(queue)}: dead letters from moved messages can arrive in a different order than on the source ` +
-          'broker, and ahead of a backlog that is still being moved',
+          'broker. These dead letters can also overtake older dead letters that are still being moved',
       );
     if (dropsHead(own))
       note(
@@ -142,7 +142,7 @@ async function compareQueue(
 ): Promise<string | null> {
   const lesser = lesserKindOf(listed, own);
   if (lesser !== null)
-    return `${lesser}. Delete the queue on Warren when it is no longer needed, and this command will declare it to match the source broker`;
+    return `${lesser}. Delete the queue on Warren once you no longer need its messages. This command then declares the queue again to match the source broker`;
   const compare = (row: QueueRow) => stricterSettingOf(row, own, getsDeadLetters);
   const { certainDefinition: certain } = listed;
   let queue = listed;

@@ -32,8 +32,8 @@ export async function withoutEndangering(
     const found = findEndangered(policy, isOperators, exposed);
     if (found !== undefined) {
       note(
-        `policy '${name}' was not imported, because it could drop moved messages at ${labelOf(found)}. None of ` +
-          'its settings apply on Warren until you set the policy yourself, so review it now',
+        `policy '${name}' was not imported, because it could cause ${labelOf(found)} to drop migrated messages. ` +
+          "None of the policy's settings apply on Warren. Review the policy now, and set it yourself when it is safe",
       );
       return false;
     }
@@ -41,7 +41,7 @@ export async function withoutEndangering(
     const queue = exposed.queues.find((one) => !one.policy && matchPolicies(one, [policy]).length > 0);
     if (queue !== undefined && 'dead-letter-exchange' in definition)
       note(
-        `the new policy '${name}' now applies to the moved messages in ${labelOf(queue)}. Check where it sends their dead letters on Warren`,
+        `the new policy '${name}' now applies to the moved messages in ${labelOf(queue)}. Check where the policy's dead-letter exchange routes messages on Warren`,
       );
     return true;
   };

@@ -42,8 +42,8 @@ const blockedMax = 32;
 const markNotes: ReadonlyMap<Mark, string> = new Map([
   [
     'reply_to',
-    'expect a reply, which cannot reach an RPC client on the source broker. Keep an RPC server on the source ' +
-      'broker until its clients have moved',
+    'expect a reply (reply_to is set), but replies published on Warren do not reach RPC clients on the source ' +
+      'broker. Keep an RPC server on the source broker until all RPC clients have moved to Warren',
   ],
   ['expiration', 'have an expiration time, and will expire on either broker unless they are consumed in time'],
 ]);
@@ -184,8 +184,9 @@ export class QueueMoves {
     if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
       const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'attempt')} failed, and `;
       throw new QueueLeft(
-        `${failed}the delivery limit of ${limit} may drop messages if another attempt fails. Fix the cause or ` +
-          'raise the limit on the source broker, or add --ignore-delivery-limits to accept the risk',
+        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails. Fix ` +
+          'the cause of any earlier failure, or raise the limit on the source broker. To accept the risk, add ' +
+          '--ignore-delivery-limits',
       );
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.

@@ -114,7 +114,7 @@ export async function surveyExchanges(
   const lineOf = (exchange: ExchangeRow, reason: string) =>
     `exchange ${labelOf(exchange)}: may have delayed messages: ${reason}`;
   if (totals.messages_delayed !== undefined)
-    return exchanges.map((one) => lineOf(one, `the cluster has ${totals.messages_delayed}`));
+    return exchanges.map((one) => lineOf(one, `the source cluster reports ${totals.messages_delayed} in total`));
   if (exchanges.length === 0) return [];
   const rows = nodes.length === 0 ? exchanges : (await Promise.all(nodes.map(readDelaying))).flat();
   const missing = await nodesLeftOut(there, nodes);
@@ -163,7 +163,7 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     else {
       const held = messages - ((moves.movedAt.get(label) ?? Number.NEGATIVE_INFINITY) > staleSince ? listedReady : 0);
       if (held > 0)
-        survey.pending.push(`${label}: ${countOf(held, 'message')}: unacknowledged, delayed or unavailable`);
+        survey.pending.push(`${label}: ${countOf(held, 'message')}: cannot be moved yet (unacknowledged, delayed or unavailable)`);
       else if (count.consumers === 0) survey.idle.push(queue);
     }
   }

@@ -32,7 +32,7 @@ export interface RetainedOptions {
   readonly signal: AbortSignal;
 }
 
-export const unlistedTopics = `retained MQTT messages are copied only for topics to which a session subscribes, because RabbitMQ cannot list them remotely. To copy all of them, run this on a RabbitMQ node and add --retained-topics topics.txt: ${listCommand} > topics.txt`;
+export const unlistedTopics = `retained MQTT messages are copied only for topics to which a session subscribes, because RabbitMQ has no API that lists retained messages. To copy all retained messages, run the following command on a RabbitMQ node, then add --retained-topics topics.txt: ${listCommand} > topics.txt`;
 
 /** A long copy reports its progress, and saves its record, this often. */
 const progressMilliseconds = 5_000;
@@ -63,7 +63,7 @@ export class RetainedCopies {
     const unread = await nodesLeftOut(there, nodes);
     if (unread.length > 0)
       left.push(
-        `retained MQTT messages may be on ${unread.join(', ')}: list the management API of every node in --from-nodes`,
+        `retained MQTT messages may be on ${unread.join(', ')}, which this command did not read: list the management API of every node in --from-nodes`,
       );
     const wanted = given.text('vhost');
     for (const one of await there.read<readonly Binding[]>(
@@ -164,7 +164,7 @@ export class RetainedCopies {
     }
     for (const topic of disputed)
       left.push(
-        `RabbitMQ's nodes have different retained MQTT messages for '${topic}' in vhost '${vhost}', and do not record which is newer. The message of the first node in --from-nodes was copied: publish the correct one to Warren`,
+        `RabbitMQ's nodes have different retained MQTT messages for '${topic}' in vhost '${vhost}', and do not record which is newer. The message of the first node in --from-nodes was copied. If that message is outdated, publish the current message to Warren`,
       );
     return count;
   }

@@ -78,7 +78,7 @@ export class MigrateTarget {
     const { state, machine_version: version } = Object(value) as Upgrade;
     if (status === notFound || ((state === 'replacing' || state === 'held') && version <= secondReleaseVersion))
       throw new CommandError(
-        `the cluster at ${this.#here.name} still operates as release 0.2 or earlier, which can lose moved messages. Finish its upgrade first`,
+        `the cluster at ${this.#here.name} has only the features of release 0.2 or earlier, so migrated messages could be lost. Finish its upgrade first`,
       );
   }
 
@@ -93,8 +93,8 @@ export class MigrateTarget {
       if (answer?.status === tooMany) onFull?.(`Warren cannot accept more messages: ${this.#here.refusalOf(answer)}`);
       else if (body.length > 0)
         this.#note(
-          `${labelOf(queue)}: resending a batch. Its messages can be duplicated if this command exits or the ` +
-            "queue's deduplication window expires before the batch is confirmed",
+          `${labelOf(queue)}: resending a batch that Warren has not confirmed. Messages may be duplicated if this ` +
+            "command exits before the confirm, or if the retries outlast the queue's deduplication window",
         );
     };
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
@@ -156,8 +156,8 @@ export class MigrateTarget {
     this.#keptAlive.add(label);
     this.#note(
       isMqttSession(queue)
-        ? 'offline MQTT sessions do not expire while this command runs. Their full expiry interval begins when it ends'
-        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. Connect its consumer before this command exits`,
+        ? 'offline MQTT sessions do not expire while this command runs. The expiry timer of each session restarts when the command exits'
+        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. Connect a consumer to the queue before this command exits`,
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
     const repeat = async () => {
@@ -207,8 +207,8 @@ export class MigrateTarget {
       await this.storeRetained(vhost, { topic, payload }).catch((error: unknown) => {
         if (!(error instanceof QueueLeft)) throw error;
         this.#note(
-          `cannot record which MQTT data was copied in vhost '${vhost}', so another run would restore data that ` +
-            `clients have deleted on Warren: ${error.message}`,
+          `cannot record which MQTT data was copied in vhost '${vhost}': ${error.message}. If you run the ` +
+            'migration again, MQTT data that clients have since deleted on Warren will be copied again',
         );
       });
     });
