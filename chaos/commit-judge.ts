@@ -45,15 +45,15 @@ export class CommitJudge {
           report(
             'torn',
             name,
-            `was committed, but ${acknowledgedBy.get(id) ?? 'the final drain'} also consumed its input ${id}`,
+            `was committed, but ${acknowledgedBy.get(id) ?? 'the final check of the queues'} also received its input message ${id}`,
           );
         acknowledgedBy.set(id, name);
       }
     }
     for (const id of seen)
       if (!remaining.has(id) && !acknowledgedBy.has(id))
-        report('torn', id, 'was acknowledged by a transaction that stored none of its messages');
-    for (const id of left) if (!remaining.delete(id)) report('duplicate', id, 'remained in its queue as two copies');
+        report('torn', id, 'was acknowledged in a transaction, but none of the publishes in that transaction were stored');
+    for (const id of left) if (!remaining.delete(id)) report('duplicate', id, 'was in its queue twice at the end of the run');
     return violations.slice(0, violationsMax);
   }
 }

@@ -43,14 +43,14 @@ export class GroupJudge {
       this.#report(
         'back',
         place,
-        `resumed at offset ${offset} for ${member}, although offset ${committed} had been committed`,
+        `was resumed by ${member} at offset ${offset}, although offset ${committed} had been committed`,
       );
     const seen = this.#seen[partition]!;
     if (offset > seen)
       this.#report(
         'lost',
         place,
-        `resumed at offset ${offset} for ${member}, although no member had received offset ${seen}`,
+        `was resumed by ${member} at offset ${offset}, although no member had received offset ${seen}`,
       );
     this.#seen[partition] = Math.max(seen, offset + 1);
   }

@@ -95,10 +95,10 @@ export class MqttLoad implements Load {
       seen = packets;
       const isMissing = node === 1 && this.#history.awaited > 0;
       if (performance.now() - quietSince > (isMissing ? quietMillisecondsMissing : quietMilliseconds)) return null;
-      if (signal?.aborted === true) return 'the drain was interrupted';
+      if (signal?.aborted === true) return 'the run was interrupted before all remaining messages were consumed';
       if (performance.now() > deadline)
         return away.length === 0
-          ? 'deliveries did not stop before the drain timed out'
+          ? 'timed out while draining the sessions: messages were still arriving'
           : `a session could not be resumed at node ${node}`;
     }
   }

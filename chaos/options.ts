@@ -138,7 +138,7 @@ function readOptions(values: Values): ChaosOptions {
   if (out === '') throw new Error('--out = "": must be a path');
   if (toxiproxy !== null && !/^(embedded|path|[./].+|https?:\/\/.+)$/.test(toxiproxy))
     throw new Error(
-      `--toxiproxy = "${toxiproxy}": must be embedded, path, the path of an executable, or a URL such as http://127.0.0.1:8474`,
+      `--toxiproxy = "${toxiproxy}": must be "embedded", "path", the path of an executable, or a URL such as http://127.0.0.1:8474`,
     );
   return {
     scenarios: readScenarios(values.scenario.flatMap((names) => names.split(','))),
@@ -178,7 +178,7 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   const names = protocol.split(',');
   const known = protocols.filter((name) => names.includes(name));
   if (known.length < names.length || (known.length > 1 && known.includes('kafka')))
-    throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or a list without kafka`);
+    throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or a comma-separated list of protocols other than kafka`);
   if (known.some((name) => name === 'kafka' || name === 'mqtt') && target !== 'local')
     throw new Error(`--protocol = "${protocol}": needs --target local`);
   const used = readFeatures(wanted);
@@ -211,7 +211,7 @@ function readFeatures(text: string): Feature[] {
     if (feature !== undefined) return feature;
     const hint =
       name === 'dedup'
-        ? 'brokers do not drop duplicates by themselves, so the ledger only counts them'
+        ? 'deduplication is not tested: the workload expects duplicates, and the ledger only counts them'
         : 'no such feature';
     throw new Error(`--features = "${name}": ${hint}; the valid features are ${features.join(', ')}`);
   });

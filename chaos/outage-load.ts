@@ -70,7 +70,7 @@ export class OutageLoad implements Load {
   async finish(signal?: AbortSignal): Promise<DrainReport> {
     const since = performance.now();
     const unchecked = () => this.#queues.find(({ checkedAt }) => checkedAt < since);
-    const incomplete = (await until(() => !unchecked(), signal)) ? null : `${unchecked()?.name} could not be checked`;
+    const incomplete = (await until(() => !unchecked(), signal)) ? null : `the expiry of queue ${unchecked()?.name} could not be checked`;
     await this.stop();
     return { unanswered: 0, leftovers: [], incomplete, violations: this.#violations };
   }
@@ -125,7 +125,7 @@ export class OutageLoad implements Load {
 
   #noteDeleted(queue: Watched): void {
     const early = Math.round(queue.promisedUntil - this.#uptime);
-    const text = `was deleted at least ${early} ms too early, because an outage was counted as idle time`;
+    const text = `was deleted at least ${early} ms too early, because the broker counted its downtime toward the queue's expiry`;
     if (early > 0) this.#violations.push({ kind: 'existence', place: 0, subject: queue.name, text });
     queue.promisedUntil = 0;
   }

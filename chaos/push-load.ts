@@ -93,7 +93,7 @@ export class PushLoad implements Load {
       await until(() => this.#hasAllDeadLetters && judge.awaited.length === 0, signal);
     }
     let incomplete = this.#handlers.find(({ trouble }) => trouble !== null)?.trouble ?? null;
-    if (signal?.aborted) incomplete ??= 'the drain was interrupted';
+    if (signal?.aborted) incomplete ??= 'the run was interrupted before all remaining messages were consumed';
     if (!this.#hasAllDeadLetters) incomplete ??= 'the dead letters of the pushes could not be read';
     await this.stop();
     if (incomplete === null) judge.finish();

@@ -188,7 +188,7 @@ export function conclude(ending: Ending): { outcome: Outcome; reason: string; vi
   const { verdict, drained, trouble, longestStallMilliseconds: stall, stallMillisecondsMax: goal } = ending;
   const violations = [...verdict.violations, ...(drained?.violations ?? [])];
   if (drained !== null && drained.unanswered > 0) {
-    const text = `got no response to ${drained.unanswered} of its publishes although their connections stayed open`;
+    const text = `got no response to ${drained.unanswered} of its publishes, although the client connections stayed open`;
     violations.push({ kind: 'unanswered', place: verdict.counts.events, subject: 'the workload', text });
   }
   const [first] = violations;
@@ -441,7 +441,7 @@ class ScenarioRun {
       if (this.#now() > deadline) {
         const names = waiting.map(({ name, node }) => `${name} (node ${node})`).join(', ');
         throw new Error(
-          `no confirm for ${milliseconds / 1000} s: ${names === '' ? 'not all clients connected' : names}`,
+          `timed out after ${milliseconds / 1000} s waiting for every publisher to receive a confirm: ${names === '' ? 'not all clients connected' : names}`,
         );
       }
       await sleep(50, undefined, { signal: this.#context.signal });

@@ -111,7 +111,7 @@ export class StreamLoad {
       seen = this.#judge.seen;
       const isDue = endedAt !== null && performance.now() - endedAt > missingMillisecondsMax;
       if (areAtEnd && (this.#judge.awaited === 0 || isDue)) break;
-      if (signal?.aborted === true) incomplete = 'the drain was interrupted';
+      if (signal?.aborted === true) incomplete = 'the run was interrupted before all remaining messages were consumed';
       else if (performance.now() > deadline) incomplete = 'the stream could not be read to its end through every node';
     }
     await this.stopReading();

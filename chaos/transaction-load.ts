@@ -112,7 +112,7 @@ export class TransactionLoad {
     ]);
     return this.judge.has('committed') && this.judge.has('aborted')
       ? null
-      : 'the workers did not both commit and abort';
+      : 'the check needs at least one committed and one aborted transaction, but the run did not produce both';
   }
 }
 

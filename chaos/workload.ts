@@ -298,9 +298,9 @@ export class Workload implements Load {
       if (quiet > (isMissing() ? quietMillisecondsMissing : quietMilliseconds)) break;
       if (performance.now() > deadline)
         incomplete = isOpen
-          ? 'deliveries did not stop before the drain timed out'
+          ? 'timed out while draining the queues: messages were still arriving'
           : 'a queue could not be consumed through every node';
-      else if (signal?.aborted === true) incomplete = 'the drain was interrupted';
+      else if (signal?.aborted === true) incomplete = 'the run was interrupted before all remaining messages were consumed';
       if (incomplete !== null) break;
       await sleep(50);
     }

@@ -74,7 +74,7 @@ export class DemoScreen {
     else if (isConnected) this.#print(`LOST: ${counted(tally.awaitedCount, 'message')} confirmed but not received.`);
     else
       this.#print(
-        `Unknown: ${counted(tally.awaitedCount, 'confirmed message')} not received, but no node is responding.`,
+        `Unknown: ${counted(tally.awaitedCount, 'confirmed message')} not received so far. No node is responding, so the demo cannot check for lost messages.`,
       );
   }
 
