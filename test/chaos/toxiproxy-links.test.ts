@@ -227,6 +227,8 @@ describe('a server', () => {
     await expect(openToxiproxy({ use: 'path', environment: {} })).rejects.toThrow('no toxiproxy-server on the PATH');
     await expect(openToxiproxy({ use: '/no/such/program' })).rejects.toThrow('ENOENT');
     await expect(openToxiproxy({ use: process.execPath })).rejects.toThrow('bad option');
-    await expect(openToxiproxy({ use: 'somehow' })).rejects.toThrow('must be embedded, path, a file or a URL');
+    await expect(openToxiproxy({ use: 'somehow' })).rejects.toThrow(
+      'invalid value "somehow" for --toxiproxy or TOXIPROXY_URL. Use "embedded", "path" (toxiproxy-server on the PATH), the path of an executable, or a server URL',
+    );
   });
 });
