@@ -10,7 +10,7 @@ export const BackupSource = v.object({
   restoring: about(flag, 'True if a full restore into this cluster has not finished.'),
   rescued_logs: about(
     v.nullable(v.array(v.object({ group: integer, term: integer, index: integer }))),
-    'For a rescued node, the position at which each of its Raft logs ended. Null if the node is a normal cluster member.',
+    'For a node in rescue mode, the position at which each of its Raft logs ended. Null if the node is a normal cluster member.',
   ),
   damaged: about(v.array(integer), 'The Raft groups whose replicas on this node are damaged.'),
   groups: about(v.array(integer), 'The Raft groups that store queues or streams.'),
@@ -32,11 +32,11 @@ export const RestoreRun = v.object({
         backup: text,
         began: about(
           integer,
-          'The start time. It distinguishes this restore from other restores of the same backup, each of which adds the messages again.',
+          'The start time, which identifies this restore. Restoring the same backup again is a separate restore, and adds the messages again.',
         ),
         isAlone: about(
           flag,
-          'True if this restore found the cluster empty. It may have changed the cluster since then.',
+          'True if the cluster was empty when this restore checked it. The restore may have added data since then.',
         ),
         queuesDone: about(
           v.optional(integer),
@@ -67,20 +67,20 @@ export type RestoreSite = Shape<typeof RestoreSite>;
 export const RestoreState = v.object({
   state: about(
     v.picklist(['absent', 'free', 'taken', 'restoring', 'open']),
-    "The restore state. `taken` means that the queue or stream contains other messages. `open` means that the stream's restore has finished.",
+    "The restore state. `taken` means that the queue or stream contains messages that are not from this backup. `open` means that the stream's restore has finished.",
   ),
   position: about(
     integer,
-    'For a queue, the number of messages from this series that it has accepted. For a stream, the next offset.',
+    'For a queue, the number of messages restored from this backup so far. For a stream, the next offset.',
   ),
   held: about(integer, 'The number of messages currently in the queue.'),
   stream: flag,
   run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
   rival: about(
     v.nullable(text),
-    'If another restore of this queue or stream is unfinished, the backup that it uses. Otherwise null.',
+    'The backup used by another unfinished restore of this queue or stream. Null if there is no other restore.',
   ),
-  has_readers: about(flag, 'True if a stream in the state `free` has readers other than Kafka or Redis clients.'),
+  has_readers: about(flag, 'True if nothing has been restored into the stream yet and it has readers, not counting Kafka and Redis clients.'),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });
 export type RestoreState = Shape<typeof RestoreState>;

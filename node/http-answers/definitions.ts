@@ -9,7 +9,7 @@ const limits = v.record(text, integer);
 const accounts = v.optional(
   about(
     table,
-    "For an SQS queue, the virtual host that each account in its ARNs refers to. Null means the queue's own virtual host.",
+    "For an SQS queue, a map from each account ID in the queue's ARNs to a virtual host. Null means the queue's own virtual host.",
   ),
 );
 
@@ -38,7 +38,7 @@ const item = {
     component: text,
     value: v.unknown(),
     inactive: v.optional(
-      about(flag, 'True for a push that cannot be read or whose user was deleted. Imports skip inactive items.'),
+      about(flag, 'True if the push cannot run, because its stored definition is unreadable or its user was deleted. Imports skip inactive items.'),
     ),
     accounts,
   }),

@@ -13,7 +13,7 @@ export const FederationLink = v.object({
   ...optional({ queue: text, upstream_queue: text, exchange: text, upstream_exchange: text }),
   upstream: text,
   uri: about(text, "The upstream's first URI, without the user, password and query string."),
-  node: about(text, 'The node that runs the link. Empty if no node reports that it is running the link.'),
+  node: about(text, 'The node that runs the link. Empty if no node reports running the link.'),
   timestamp: about(text, 'The time when `state` last changed, in UTC.'),
   status: about(
     v.picklist(['starting', 'running', 'error', 'shutdown']),

@@ -72,7 +72,7 @@ export const MessageBalance = v.object({
       dropped_at_limit: integer,
       rejected: about(
         integer,
-        'Messages rejected by a consumer or at the delivery limit, and messages that were unroutable after a shovel or a delay.',
+        'Messages that a consumer rejected or that reached the delivery limit. Also includes messages that a shovel or a delayed-message exchange could not route to any queue.',
       ),
       purged: integer,
       deleted_with_queue: integer,
@@ -136,7 +136,7 @@ export const Queue = v.object({
     ),
     last_offset: about(
       integer,
-      'For a stream with transactions, the offset at which a reader that requests `last` starts.',
+      'For a stream with transactions, the offset where reading starts when a consumer specifies the position `last`.',
     ),
     behind: about(known, 'For a stream, the lag of its slowest reader.'),
     message_balance: about(
@@ -182,7 +182,7 @@ export const DeadLetters = v.object({
   reason: text,
   exchange: text,
   routing_key: text,
-  messages: about(integer, 'The number of dead letters in this group, among the messages that were examined.'),
+  messages: about(integer, 'The number of dead letters with this source queue and reason, among the messages that were examined.'),
   first: about(
     number,
     'The time when the first of these messages was dead-lettered, in milliseconds since the Unix epoch.',

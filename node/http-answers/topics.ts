@@ -7,7 +7,7 @@ import { Queue, Retention } from './queues.ts';
 const known = v.nullable(integer);
 const protocol = v.picklist(['kafka', 'amqp', 'redis']);
 const settings = v.record(text, text);
-const lagMax = 'The lag, assuming that reading starts at the first record in partitions without a committed offset.';
+const lagMax = 'The lag. A partition without a committed offset is counted from its first record.';
 
 export const ListedTopic = v.object({
   name: text,
@@ -61,7 +61,7 @@ export const Topic = v.object({
   ...optional({
     held_records: about(
       integer,
-      'For a topic with transactions, the number of offsets from the start of the first open transaction onward, summed over all partitions.',
+      'For a topic with transactions, the number of offsets between the start of the first open transaction and the end of the partition. The value is the total for all partitions.',
     ),
     readers: about(v.array(TopicReader), "The topic's readers, slowest first."),
     readers_complete: about(flag, 'False if the list of readers may be incomplete because a node is not responding.'),

@@ -97,7 +97,7 @@ export class Management {
   /** Returns the answer to a GET request of this user, as JSON. `path`: with /api/. Rejects only with errors of Warren itself. */
   async read(principal: Principal, path: string, query: URLSearchParams, bytesMax: number): Promise<LiveAnswer> {
     const { turns } = this.#context;
-    const nothing = () => Promise.reject(new BrokerError('precondition-failed', 'a live view has no body'));
+    const nothing = () => Promise.reject(new BrokerError('precondition-failed', 'internal error: a live update for the web UI cannot have a request body'));
     const header = () => undefined;
     const request = {
       query,
@@ -115,7 +115,7 @@ export class Management {
       if (json !== null) return { status: answer.status, json };
       throw new BrokerError(
         'content-too-large',
-        `the response for ${path} is too large for a live view: request one page at a time`,
+        `the response for ${path} is too large to send as a live update: request one page at a time`,
       );
     } catch (error) {
       const { status, body } = answerOf(error);

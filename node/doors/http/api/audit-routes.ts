@@ -41,7 +41,7 @@ export function auditRoutes(context: Context): Route[] {
           const nodes = missing.map(({ node }) => node).join(', ');
           throw new BrokerError(
             'unavailable',
-            `nodes that may have an audit log are not responding (${nodes}): try again`,
+            `cannot read the audit log, because nodes that may store it are not responding (${nodes}): try again`,
           );
         }
         if (kept.length === 0)

@@ -118,11 +118,11 @@ function findStanding(
     if (status !== undefined) return { node: nameOf(node), ...status };
   }
   const hint = 'if this persists, check the findings for problems with the nodes';
-  if (queue === null) return { state: 'unknown', reason: 'no node reports that it is running it', hint };
+  if (queue === null) return { state: 'unknown', reason: 'no node reports running this shovel or link', hint };
   const silence = missing.find(({ node }) => node === leader)?.reason;
   const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =
-    leader === 0 ? 'its queue has no leader to run it' : `node ${nameOf(leader)} should be running it, but ${fault}`;
+    leader === 0 ? 'waiting for its queue to have a leader' : `node ${nameOf(leader)} should be running it, but ${fault}`;
   return { state: 'unknown', reason, hint };
 }
 

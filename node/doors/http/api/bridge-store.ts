@@ -190,7 +190,7 @@ export class BridgeStore {
     const fixed = stored === null ? undefined : kind.fixedField?.(bridge, stored.definition, definition);
     if (fixed === undefined) return definition;
     throw badRequest(
-      `${what}.${fixed} cannot be changed, because the queue on the remote broker keeps its original arguments: add a new ${component} with a different name, then delete this one. Messages are duplicated while both are running`,
+      `${what}.${fixed} cannot be changed, because the queue on the remote broker keeps its original arguments. Add a new ${component} with a different name, then delete the old ${component}. Messages are duplicated while both are running`,
     );
   }
 

@@ -48,7 +48,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups',
       listing(
-        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named stream readers with their members, topics and lag. Each broker process reports up to 10,000 groups, those with the highest lag, within the size limit `question.answer.bytes.max`.',
+        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named stream readers with their members, topics and lag. The list includes up to 10,000 groups from each broker process, or fewer if their data exceeds `question.answer.bytes.max`. The groups with the lowest lag are omitted first.',
         ListedGroup,
       ),
       (request) => listed(request, () => true),
@@ -128,7 +128,7 @@ async function ofRedis({ admin, options }: Context, vhost: string, name: string)
 }
 
 const noAnswer = (name: string) =>
-  new BrokerError('unavailable', `a node that may be the coordinator of group '${name}' is not responding`);
+  new BrokerError('unavailable', `cannot look up consumer group '${name}': a node that may be its coordinator is not responding`);
 const hasPending = (name: string) =>
   new BrokerError(
     'precondition-failed',

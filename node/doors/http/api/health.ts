@@ -87,7 +87,7 @@ export function untilExpiry(ends: number | null, within: string, unit: string): 
   if (!(days >= 0))
     throw badRequest(`'${within}/${unit}' is not a valid period: use a number and a unit, such as 2/weeks`);
   if (ends === null || ends - Date.now() > days * dayMilliseconds) return null;
-  return `this node's certificate is valid until ${new Date(ends).toISOString()}`;
+  return `this node's certificate is only valid until ${new Date(ends).toISOString()}: renew it`;
 }
 
 /** Durable queues whose shard has no leader. `pattern`: a regular expression for names. `vhost` null: all. */

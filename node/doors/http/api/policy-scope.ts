@@ -10,7 +10,7 @@ export function differenceFromRabbitMq(policy: Policy): string | null {
   const type = subjectsOf(policy).find((subject) => !there.includes(subject));
   if (type === undefined) return null;
   const key = unsupportedKey(type, policy.definition);
-  return `RabbitMQ ignores policy '${policy.name}' for ${type.replace('_', ' ')}, because it has '${key}'`;
+  return `RabbitMQ ignores policy '${policy.name}' for ${type.replace('_', ' ')}, because the policy contains '${key}'`;
 }
 
 /** Returns the first key of a definition that removes messages which no consumer has received. */
@@ -24,5 +24,5 @@ export function ambiguityProblem(policy: Policy): string | null {
   const { applyTo, definition } = policy;
   const [difference, key] = [differenceFromRabbitMq(policy), removingKey(definition)];
   if (key === undefined || difference === null || (applyTo !== 'all' && applyTo !== 'queues')) return null;
-  return `${difference}. Warren would apply it, and '${key}' would remove messages from those queues. Set apply-to to classic_queues or quorum_queues; a queue without x-queue-type is classic`;
+  return `${difference}. Warren would apply the policy, so '${key}' would remove messages that RabbitMQ keeps. Set apply-to to classic_queues or quorum_queues. A queue without x-queue-type is a classic queue`;
 }

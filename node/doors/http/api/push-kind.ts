@@ -125,7 +125,7 @@ function sourceMisfit(metadata: MetadataView, vhost: string, definition: PushDef
       : null;
   if (queue.exclusive !== null) return `queue: '${name}' is exclusive to a connection; choose another queue`;
   if ((metadata.effectiveArguments(queue.uid) ?? queue.arguments)['x-single-active-consumer'] === true)
-    return `queue: '${name}' uses single active consumer; use a queue without that option, and set concurrency to 1`;
+    return `queue: '${name}' uses single active consumer, which pushes do not support; to keep messages in order, use a queue without x-single-active-consumer and set concurrency to 1`;
   const field = (['offset', 'tries', 'dead-letter-queue'] as const).find((one) => definition[one] !== undefined);
   if (field === undefined) return null;
   const instead =

@@ -25,7 +25,7 @@ export const vhostBody = f.object({
   default_queue_type: f.unchecked({ type: 'string' }),
   metadata: f.unchecked({
     type: 'object',
-    description: 'An alternative place for `description`, `tags` and `default_queue_type`.',
+    description: 'An object that can contain `description`, `tags` and `default_queue_type`, instead of setting these fields at the top level.',
   }),
   // RabbitMQ takes these too.
   defaultqueuetype: f.unchecked({ type: 'string', deprecated: true }),
@@ -85,7 +85,7 @@ function refuseHidingDatabase(metadata: Pick<MetadataView, 'queues'>, name: stri
   const queue = /^[1-9]\d?$/.test(name) ? queueOfDatabase(metadata.queues(), null, Number(name)) : null;
   if (queue !== null)
     throw badRequest(
-      `vhost '${name}' was not created: it would hide the keys in Redis database ${name}, such as queue '${queue}'. Choose another name, or delete the queues of that database first`,
+      `vhost '${name}' was not created: Redis clients would use this vhost as database ${name}, and would no longer see that database's existing keys, such as queue '${queue}'. Choose another name, or delete the queues of that database first`,
     );
 }
 

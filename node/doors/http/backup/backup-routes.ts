@@ -39,7 +39,7 @@ export function backupRoutes(context: Context): Route[] {
       'backups/:backup',
       {
         about:
-          "Starts a [backup](../operations/backup.md), or keeps a running backup's snapshots (cuts) for another `backup.idle.seconds`.",
+          'Starts a [backup](../operations/backup.md). If the backup is already running, the nodes keep its snapshots for another `backup.idle.seconds`.',
         names,
         answers: { 200: BackupSource },
       },
@@ -112,7 +112,7 @@ export function backupRoutes(context: Context): Route[] {
       'backups/:backup/pages',
       {
         about:
-          "Returns the next page of a Raft group's backup snapshot, or repeats the previous page. An empty page marks the end.",
+          "Returns one page of a Raft group's backup snapshot. `page` must be the next page or the page that was last returned. An empty page marks the end.",
         names,
         query: { ...part, page: f.digits(12) },
         ...answersBytes,

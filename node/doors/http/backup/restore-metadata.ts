@@ -112,7 +112,7 @@ class Restorer {
         );
         if (isDoubtful)
           this.notes.push(
-            `${describe(row.component, row.name, row.vhost)} was restored as paused: resume it if it should run as this cluster's user '${user}'`,
+            `${describe(row.component, row.name, row.vhost)} was restored as paused, because user '${user}' in this cluster may not be the same user as in the backup. Resume the ${row.component} if it should run as this user`,
           );
         if (problem !== null)
           this.notes.push(`${describe(row.component, row.name, row.vhost)} was skipped: ${problem}`);
@@ -149,7 +149,7 @@ class Restorer {
       const { code } = await this.#target.restoring.change({ kind: 'restoreVhost', name: row.name, uid });
       // The command has checked that no other virtual host has the uid. A deleted one keeps it until it is empty.
       if (code === ResultCode.inUse)
-        throw new BrokerError('unavailable', `another vhost is using the account ID of vhost '${row.name}'`);
+        throw new BrokerError('unavailable', `vhost '${row.name}' cannot be restored yet: its account ID is in use until the queues of a deleted vhost are removed`);
     }
     await this.#set({ ...row, kind: 'setVhost' }, present);
   }

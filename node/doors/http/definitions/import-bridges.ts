@@ -64,7 +64,7 @@ export class BridgePlan {
     const bridge = { vhost, component, name };
     const present = admin.metadata.parameters.parameter(vhost, component, name);
     if (item.inactive === true || (present !== undefined && isDeepStrictEqual(present.value, value)))
-      return `${component} '${name}' is inactive: its user was deleted, it was stored by an earlier release, or it was encrypted with a different cluster secret`;
+      return `${component} '${name}' is inactive and cannot be imported: define it again. A ${component} becomes inactive when its user is deleted, or when its definition was stored by an earlier release or encrypted with a different cluster secret`;
     const isPush = component === pushComponent;
     if (isPush && (!isObject(value) || (value.queue ?? value.url) === undefined))
       throw new Unsupported(`${what}.value is not a valid push: it must have a queue and a url`);
@@ -112,7 +112,7 @@ export class BridgePlan {
     const { bridges } = this.#context;
     const warn = (text: string) => void this.#warnings.push(`${bridge.component} '${bridge.name}' ${text}`);
     const user = bridge.needsUser ? await this.#chooseUser(bridge) : bridge.wanted.user;
-    if (user === undefined) return warn('was skipped: the cluster has no user that it could run as');
+    if (user === undefined) return warn(`was skipped: the cluster has no user that the ${bridge.component} could run as`);
     if (user !== bridge.wanted.user) warn(`does not specify a user, so it runs as '${user}'`);
     const wanted = { ...bridge.wanted, user };
     await bridges.store(by, bridge, wanted);

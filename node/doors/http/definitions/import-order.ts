@@ -182,7 +182,7 @@ export function orderProblems(metadata: MetadataView, plan: Planned, turns: Turn
     if (!vhosts.has(vhost) || own === undefined) return [];
     const hadTerms = hasTerms(own) || hasTerms(metadata.topics.inPartitions(vhost, wanted.source));
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
-    return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, so a temporary retention limit could delete records. Import the policies and the rest as two separate files, starting with the file that keeps records longer`;
+    return `${what}: the file changes policies and also adds the existing stream '${wanted.destination.name}' to topic '${wanted.source}'. Between these two steps, a lower retention limit could apply and delete records. Move the policies to a separate file, and first import whichever file keeps records longer`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
@@ -200,10 +200,10 @@ export function partialPolicyProblems(
     const [topic] = metadata.topics.all(vhost);
     if (topic === undefined) return [];
     if (skipped.has(vhost))
-      return `${skipped.get(vhost)} would be skipped while other policies change the retention of streams in vhost '${vhost}', which can delete records. Correct or remove that policy`;
+      return `${skipped.get(vhost)} would be skipped, but other policies in the file change the retention of streams in vhost '${vhost}'. Applying only some of the policies could delete records. Correct or remove the skipped policy`;
     const policies = plan.changes.flatMap((change) => (policyVhostOf(change) === vhost ? change.command : []));
     return Buffer.byteLength(JSON.stringify(policies)) > policiesBytesMax
-      ? `the policies of vhost '${vhost}' exceed 256 KiB and cannot be changed atomically, so a temporary retention limit could delete stream records. Import the policies in parts, starting with those that keep records longer`
+      ? `the policies of vhost '${vhost}' exceed 256 KiB, so they cannot be changed atomically. While they change, a lower retention limit could apply and delete stream records. Import the policies in parts, starting with the policies that keep records longest`
       : [];
   });
 }

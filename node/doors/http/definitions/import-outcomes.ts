@@ -96,10 +96,10 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       const setting = stricterSetting(after, before, meant);
       if (setting === undefined) continue;
       const advice = isForeign
-        ? `In the file, the stream is not a partition of topic '${name}': unbind it first`
-        : `This limit comes from a policy, or from a setting or default of topic '${name}', that is not in the file: add it to the file, or change it first`;
+        ? `The stream is a partition of topic '${name}' in the cluster, but not in the file: unbind the stream from the topic first`
+        : `The limit comes from the cluster and not from the file. Check the policies and the settings of topic '${name}', including defaults, then change the limit there or set it in the file`;
       problems.push(
-        `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}, which could delete records that both its current settings and the file would keep. ${advice}`,
+        `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}. This limit is lower than both the current limit and the limit in the file, so records could be deleted. ${advice}`,
       );
       break;
     }
@@ -115,7 +115,7 @@ export function displacedProblems({ settings, partitions }: Planned): string[] {
       limited.add(keyOf(vhost, wanted.name));
   return partitions.displaced.flatMap(({ item: { vhost, what, wanted }, number }) =>
     limited.has(keyOf(vhost, wanted.source))
-      ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}' and inherit its settings, because another binding already uses that partition number or this stream. Remove the other binding first, or remove this binding from the file`
+      ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}' and inherit its settings, because the partition number or the stream is already used by another binding. Remove the other binding first, or remove this binding from the file`
       : [],
   );
 }
@@ -127,7 +127,7 @@ export function markProblems(metadata: MetadataView, plan: PlannedStreams, turns
     const isOfKafka = plan.partitions.joiningByTopic.get(keyOf(vhost, name))?.[0]?.isOfKafka;
     if (isOfKafka !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
     if (metadata.topics.inPartitions(vhost, name) !== undefined) return [];
-    return `${what}: the existing exchange '${name}' has a different ${ofKafkaArgument} argument, so the topic's retention would differ from the file: delete the exchange first`;
+    return `${what}: the existing exchange '${name}' has a different ${ofKafkaArgument} argument, so the topic would not get the retention that the file specifies: delete the exchange first`;
   };
   return flatMapInTurns(plan.exchanges, problemOf, turns);
 }

@@ -118,7 +118,7 @@ export class NotesImport {
     const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
     this.#warn(
       queue,
-      `${fits ? '' : 'any attributes or tags, because of '}its RedrivePolicy, whose ARN has a deleted account or an unrecognized format`,
+      `${fits ? 'its RedrivePolicy' : 'any attributes or tags'}, because the ARN in the RedrivePolicy refers to a deleted account or has an unrecognized format`,
     );
     return fits ? rest : '{}';
   }

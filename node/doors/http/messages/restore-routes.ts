@@ -36,13 +36,13 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
           series: f.optional(
             f.about(
               f.shortText,
-              'The name of the sequence in which the messages are numbered. It identifies duplicates across batches.',
+              'A name shared by batches whose messages are numbered consecutively. Warren uses this name and the sequence numbers to detect duplicates across batches.',
             ),
           ),
           first: f.optional(f.about(f.digits(15), 'The sequence number of the first message.'), 0),
           whole: f.about(
             f.queryFlag,
-            'If true, the request fails with 413 when a full queue might accept only part of the batch.',
+            'If true, the request fails with 413 and stores nothing when a queue limit could reject part of the batch.',
           ),
         },
         content: { 'application/octet-stream': null },
@@ -148,6 +148,6 @@ const noRoom = ({ name }: QueueRecord, isShortOfIds: boolean) =>
   new BrokerError(
     'too-many-requests',
     isShortOfIds
-      ? `queue '${name}' has reached the limit on messages within its deduplication window: wait until the window has passed`
-      : `queue '${name}' is full, or too small for the next message: consume messages from it, or raise its limit`,
+      ? `queue '${name}' cannot track any more message IDs in its deduplication window: try again after the window has passed`
+      : `queue '${name}' is full, or the next message would exceed its size limit: consume messages from the queue, or raise its limit`,
   );
