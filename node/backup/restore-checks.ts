@@ -59,7 +59,7 @@ export async function checkEmpty(
   ].find(Boolean);
   if (sign && !isForced)
     throw new BackupProblem(
-      `${sign}. A full restore would bring back old messages, users and passwords: check --http, or add --force`,
+      `${sign}. A full restore would bring back old messages, users and passwords: check that --http points to the right cluster, or add --force to restore anyway`,
     );
   const misnumbered = findMisnumbered(choice.early, here);
   if (misnumbered !== null)
@@ -73,7 +73,7 @@ export async function checkEmpty(
 function checkSettings(different: string | null, way: string): void {
   if (different !== null)
     throw new BackupProblem(
-      `${different} already exists with settings that differ from the backup, which could drop messages: ${way}`,
+      `${different} already exists with settings that differ from the backup and could drop restored messages: ${way}`,
     );
 }
 

@@ -112,7 +112,7 @@ async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], 
     const way =
       maxAge === null
         ? 'To keep the records, restore the topic with --max-age 30d or --max-age forever'
-        : 'Either --max-age is too short for these records or for another partition, or a policy limits their age';
+        : 'Check that --max-age covers the oldest records of every partition, and that no policy sets a shorter max-age';
     const topic = describe('topic', { vhost: stream.vhost, name: stream.topic });
     const warning = `${topic} will remove records immediately, because they are older than its retention limit. ${way}`;
     if (!told.has(warning)) reporter.note(warning);

@@ -47,7 +47,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
 }
 
 const notGiven = ({ name }: Survivor): string =>
-  `${name} did not provide its replica: keep that node, and run the command again`;
+  `${name} did not provide its replica: keep that node's data, and run the command again`;
 
 class JoinedSource implements Source {
   readonly #all: readonly Survivor[];
@@ -172,19 +172,19 @@ class JoinedSource implements Source {
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
           doubts.push(
-            `${describeQueue(row)} is newer than the latest replica of its shard, so its messages may be missing`,
+            `${describeQueue(row)} is newer than every surviving replica of its shard, so its messages may be missing`,
           );
     }
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
         doubts.push(
-          `no node has the offset of ${describe(row.component, row)}: if it reads a stream on the remote broker, set its x-stream-offset before you resume it`,
+          `no node has the offset of ${describe(row.component, row)}: if its source is a stream on the remote broker, set its x-stream-offset before you resume it`,
         );
     for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `dead letters and delayed messages that were routed by the older bindings of ${one.name} may be missing: ${count}. A backup of only that node contains them, in the queues that exist on that node`,
+          `dead letters and delayed messages that were routed by the older bindings of ${one.name} may be missing: ${count}. To recover these messages, take a separate backup of only ${one.name}. That backup uses the queues and bindings of that node`,
         );
     }
     return doubts;

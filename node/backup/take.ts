@@ -168,7 +168,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
   for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
     missing.push(
-      `only backup ${base.id} contains ${describeQueue(row)}: restore it from that backup, unless it has since been deleted`,
+      `only backup ${base.id} contains ${describeQueue(row)}: restore it from that backup, unless it was deleted on purpose`,
     );
   for (const row of queueRows)
     if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not finished`);
@@ -232,7 +232,7 @@ async function copyStreams(
     const savedEnd = earlier.at(-1)?.end ?? 0;
     if (isOfRescue && savedEnd > next)
       missing.push(
-        `${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: restore it from that backup`,
+        `${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: that backup has newer records, so restore the stream from that backup`,
       );
     streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };

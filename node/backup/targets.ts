@@ -29,11 +29,11 @@ export const look = { kind: 'look' } as const;
 const batchRowsMax = 500;
 const batchCharactersMax = 256 * 1024;
 
-export const runIsOver = () => new BackupProblem('another command has ended this restore, or has abandoned it');
+export const runIsOver = () => new BackupProblem('another command has ended this restore by finishing or abandoning it');
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
-    `another restore into ${describeQueue(saved)} is unfinished: continue it with --backup ${backup}, and delete the ${saved.topic === undefined ? 'queue' : 'stream'} first if you want to start over`,
+    `another restore into ${describeQueue(saved)} is unfinished: continue it with --backup ${backup}. To start over instead, delete the ${saved.topic === undefined ? 'queue' : 'stream'} first`,
   );
 
 export function seriesOf(id: string, source: number | string): number {

@@ -63,7 +63,7 @@ export async function prune(store: ObjectStore, { keep, since, now, isDryRun }: 
   const { manifests, unreadable } = await listBackups(store);
   if (unreadable[0] !== undefined)
     throw new BackupProblem(
-      `${unreadable[0].problem}, so the objects that it needs are unknown and nothing was removed. To discard that backup, delete its manifest file`,
+      `${unreadable[0].problem}. Warren cannot determine which objects that backup needs, so nothing was removed. To discard that backup, delete its manifest file`,
     );
   if (manifests.length === 0 && objects.length === 0) throw new BackupProblem(`${store.location} contains no backups`);
   const stays = (one: Manifest) =>
