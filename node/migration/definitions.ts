@@ -119,7 +119,7 @@ export function migrationNotesOf(there: Definitions, here: Definitions, vhost: s
   return [
     ...hashing.map((one) => ({
       what: `exchange '${one.name}' in '${one.vhost}' routes most keys to different queues in Warren than in RabbitMQ`,
-      step: 'To preserve the message order for each key, start its publishers in Warren only after the moved messages are consumed.',
+      step: 'To preserve the message order for each key, start the publishers in Warren only after the migrated messages are consumed.',
     })),
     ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(notesOfBridge),
     ...differentDefinitions({ vhosts }, here, vhost, '').map((what) => ({
@@ -137,7 +137,7 @@ function notesOfBridge(bridge: Item): Note[] {
   if (isCounting(bridge))
     add(
       'deletes itself after a number of messages, so its copy in Warren is paused',
-      'Let it finish in the old broker, then delete the copy.',
+      'Let the original finish in the old broker, then delete the copy in Warren.',
     );
   else if (isRemote(bridge))
     add(
@@ -147,7 +147,7 @@ function notesOfBridge(bridge: Item): Note[] {
   else
     add(
       'runs in both brokers after the import',
-      'Delete it in the old broker when its publishers have moved and its source is empty.',
+      'Delete the original in the old broker when the publishers have moved to Warren and its source is empty.',
     );
   if (isShovel(bridge) && !value['dest-queue'] && !value['dest-unroutable'])
     add(
@@ -156,7 +156,7 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
     add(
-      `may have a queue amq.gen-… bound to '${value['src-exchange']}', which is imported and has no consumer in Warren`,
+      `may have a queue amq.gen-… bound to '${value['src-exchange']}'. That queue is imported too, but has no consumer in Warren`,
       'Delete that queue after the migration.',
     );
   return notes;

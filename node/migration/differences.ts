@@ -51,13 +51,13 @@ const queueRules: readonly (Note & { readonly selects: (queue: QueueRow) => bool
   },
   {
     selects: (queue) => !isMqttSession(queue) && queue.type !== 'stream' && (dropsBursts(queue) || hasExpiry(queue)),
-    what: 'These queues have a TTL, an expiry or a length limit, and the migration moves messages in bursts and restarts their time to live',
+    what: 'The migration moves messages in bursts and restarts their time to live. This affects these queues, which have a TTL, an expiry or a length limit',
     step: 'If these queues must not drop messages, remove the limits on both brokers during the migration.',
   },
   {
     selects: ({ type }) => type === 'stream',
     what: 'Streams are created empty, and their records stay in RabbitMQ',
-    step: 'Let the consumers read them to the end in RabbitMQ, then run the migration with --leave-streams.',
+    step: 'Let the consumers read the streams to the end in RabbitMQ, then run the migration with --leave-streams.',
   },
 ];
 
