@@ -700,5 +700,5 @@ export function accessOf(entry: string, ...kinds: readonly RequestKind[]): Acces
     if (access !== undefined) return access;
   }
   const where = `as '${kinds.join("' or '")}' of an operation in node/access/operations.ts`;
-  throw new Error(`who may use '${entry}'? Add it ${where}`);
+  throw new Error(`internal error: no access rule is defined for '${entry}'. Add it ${where}`);
 }

@@ -35,7 +35,7 @@ export function rootWarning(folder: string): string | null {
   const stats = statOf(folder);
   if (process.getuid?.() !== 0 || stats === null || stats.uid === 0) return null;
   const owner = nameOf(stats.uid);
-  return `this node runs as root in a directory that belongs to ${owner}: before you start it as ${owner} again, run chown -R ${stats.uid}:${stats.gid} ${quoted(folder)}`;
+  return `this node runs as root in a directory that belongs to ${owner}: before you start the node as ${owner} again, run chown -R ${stats.uid}:${stats.gid} ${quoted(folder)}`;
 }
 
 interface Refused {

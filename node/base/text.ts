@@ -10,12 +10,12 @@ export type Decoded<T> = { readonly ok: true; readonly value: T } | { readonly o
 /** Converts the text to UTF-8 without a byte-order mark. */
 export function toUtf8(bytes: Buffer): Decoded<Buffer> {
   const encoding = wideEncodingOf(bytes);
-  if (encoding === 'utf-32') return { ok: false, error: 'it is saved in UTF-32: save it as UTF-8' };
+  if (encoding === 'utf-32') return { ok: false, error: 'the text is saved in UTF-32: save it as UTF-8' };
   if (encoding !== null) {
     try {
       return { ok: true, value: withoutMarks(Buffer.from(new TextDecoder(encoding, { fatal: true }).decode(bytes))) };
     } catch {
-      return { ok: false, error: `it starts as UTF-16 but is not valid UTF-16: save it as UTF-8` };
+      return { ok: false, error: `the text starts as UTF-16 but is not valid UTF-16: save it as UTF-8` };
     }
   }
   if (!isUtf8(bytes)) return { ok: false, error: describeForeign(bytes) };

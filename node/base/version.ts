@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 export function readVersion(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'package.json'))) {
-    if (folder === dirname(folder)) throw new Error('not inside a package');
+    if (folder === dirname(folder)) throw new Error('cannot read the Warren version: package.json is missing');
     folder = dirname(folder);
   }
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version;

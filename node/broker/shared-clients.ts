@@ -124,7 +124,7 @@ export class SharedClients {
 const crowded = () =>
   new BrokerError(
     'too-many-requests',
-    'nothing was published: too many copies of earlier messages are still being stored (sns.window.bytes). Try again',
+    'nothing was published: too many earlier messages are still being copied to their subscriptions (sns.window.bytes). Try again',
   );
 
 interface Waiting {

@@ -69,7 +69,7 @@ const activeMqForms: readonly (readonly [types: string, form: RegExp, problem: s
   [
     'queue topic',
     /,/,
-    'lists several destinations: use one at a time or, in STOMP, give each its own prefix, as in /queue/a,/queue/b',
+    'lists several destinations: use one destination at a time. In STOMP, you can also give each destination its own prefix, as in /queue/a,/queue/b',
     true,
   ],
   [
@@ -93,7 +93,7 @@ const activeMqForms: readonly (readonly [types: string, form: RegExp, problem: s
   [
     'topic',
     /^VirtualTopic\.Mirror\./,
-    'is an ActiveMQ mirrored queue, which Warren does not support: send to a topic, and subscribe to it twice',
+    'is an ActiveMQ mirrored queue, which Warren does not support: send to a topic, and create one subscription for the consumer and one for the mirror',
   ],
   ['queue', /^jms\.(temp)?topic\./, 'is a topic name in the style of HornetQ and Artemis 1: write /topic/NAME', true],
 ];
@@ -149,7 +149,7 @@ export function readAddress(text: string, stated: DestinationType | null, names:
   }
   // Artemis would deliver to the topic's subscribers, and RabbitMQ and ActiveMQ Classic would create a queue.
   if (prefix === '' && type === null && names.isBound(key!))
-    return 'matches a topic that has subscribers, but no queue: write /topic/NAME for the topic, or /queue/NAME to create a queue';
+    return 'matches a topic that has subscribers, and no queue has this name: write /topic/NAME for the topic, or /queue/NAME to create a queue';
   return address;
 }
 

@@ -62,7 +62,7 @@ export class Tokens {
     const known = this.#recall(text);
     if (known !== null) return { ok: true, value: known };
     const token = readToken(text);
-    if (token === null) return refusedLogin('the password is not a token');
+    if (token === null) return refusedLogin('the password is not a token in JWT format');
     const problem = (await this.#keyProblem(token)) ?? this.#claimProblem(token.claims);
     if (problem !== null) return refusedLogin(`the token was rejected: ${problem}`);
     const principal = this.#principalOf(token.claims);

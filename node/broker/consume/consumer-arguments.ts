@@ -71,7 +71,7 @@ function selectorProblem(metadata: MetadataView, { uid }: QueueRecord, selector:
   // Only a selector that mentions the field needs to be compiled again.
   const compiled = selector.includes('JMSXDeliveryCount') ? jmsSelector(selector, selectorLimitsMax) : null;
   return typeof compiled === 'object' && compiled?.readsDeliveryCount
-    ? 'selectors do not see the JMSXDeliveryCount of returned messages. Use x-delivery-limit and a dead-letter queue'
+    ? 'selectors cannot read the JMSXDeliveryCount of requeued messages. Use x-delivery-limit and a dead-letter queue'
     : null;
 }
 
@@ -90,14 +90,14 @@ export function consumeRefusal(
     return new BrokerError('precondition-failed', text);
   }
   if (code === ResultCode.inUse) {
-    const text = `the shard of ${what} has reached its size limit for selectors (${options.selectingBytesMax} bytes per vhost, twice that in total): close consumers with long selectors, or raise selector.shard.bytes.max`;
+    const text = `the shard of ${what} has reached its size limit for selectors (${options.selectingBytesMax} bytes per vhost, and twice as much for all vhosts together): close consumers with long selectors, or raise selector.shard.bytes.max`;
     return new BrokerError('precondition-failed', text);
   }
   if (code !== ResultCode.refused) return unavailable(queue);
   const reason =
     selector === undefined
       ? 'is a stream or has ordered groups, so it cannot store a persistent session'
-      : 'has a single active consumer, which cannot have a selector: declare a queue without x-single-active-consumer';
+      : 'has a single active consumer, so it does not support selectors: declare a queue without x-single-active-consumer';
   return new BrokerError('precondition-failed', `${what} ${reason}`);
 }
 

@@ -207,7 +207,7 @@ function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }
     consumers: `this consumer group of stream '${key}' has reached the limit of ${consumers} consumers with pending entries (redis.consumers.max)`,
     pending: `this consumer group of stream '${key}' has reached the limit of ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
     deleted: `the stream '${key}' has reached the limit of ${deletedRunsMax} gaps left by deleted entries: delete the entries between these gaps, or trim the stream with XTRIM`,
-    all: `the streams in the same Raft group as '${key}' have too many consumer groups, consumers, pending entries and gaps left by deleted entries in total: acknowledge entries, trim streams, or delete unused groups`,
+    all: `the Raft group that stores stream '${key}' has reached its combined limit for consumer groups, consumers, pending entries and gaps left by deleted entries: acknowledge entries, trim streams, or delete unused groups`,
   };
   return new BrokerError('limit-reached', texts[obstacle.of]);
 }

@@ -80,7 +80,7 @@ export async function commitTransaction(
     if (inspected !== undefined && !fitsOneWrite(placed))
       throw new BrokerError(
         'precondition-failed',
-        `the transaction needs several writes, so DEL could remove entries that are added to '${inspected}' after the transaction has read it: put DEL first, or make the transaction smaller`,
+        `the transaction is large and needs several writes, so its DEL could remove entries that other clients add to '${inspected}' after the transaction has read that stream: put DEL first, or make the transaction smaller`,
       );
     const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
     if (outcome === 'outdated' && clock.now() < deadline) {
@@ -90,7 +90,7 @@ export async function commitTransaction(
     if (outcome === 'tooManyGaps')
       throw new BrokerError(
         'precondition-failed',
-        `the reads in the transaction could cross more than ${transactionRunsMax} gaps left by deleted entries, so nothing was changed: send the reads outside of MULTI, or read from - or + with COUNT`,
+        `the reads in the transaction could cross more than ${transactionRunsMax} gaps left by deleted entries, so nothing was changed: send the reads outside of MULTI, or use COUNT and start each range at - or +`,
       );
     if (outcome !== 'sent')
       throw new BrokerError(

@@ -124,7 +124,7 @@ function operationOf(request: ListRequest, keys: readonly number[], locksMax: nu
     case 'timeout':
       return ['timeout', keys, 0, request.isAbsolute ? ExpireFlag.absolute : 0];
     case 'unwatch':
-      throw new Error('no shard is asked to end watches');
+      throw new Error('internal error: an UNWATCH request cannot be sent to a shard');
     default:
       return [request.kind, keys];
   }

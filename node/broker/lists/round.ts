@@ -265,12 +265,12 @@ const unfit =
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}' was filled through other protocols, and no pop or push has yet determined whether its oldest element is on the left or the right. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+    `the list '${key}' was filled through other protocols, so its oldest element could be on the left or the right. The first Redis pop or push decides the side. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
   );
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `LTRIM could remove the newest elements of the list '${key}', where other protocols add messages that you may not have read. Pop the elements, or send LTRIM directly after LRANGE in one MULTI, and count from the end that you read: LRANGE key 0 9 and LTRIM key 10 -1, or LRANGE key -10 -1 and LTRIM key 0 -11`,
+    `LTRIM could remove the newest elements of the list '${key}', including unread messages that other protocols have just added. Pop the elements instead. Alternatively, send LTRIM directly after LRANGE in one MULTI, and count from the same end in both: LRANGE key 0 9 and LTRIM key 10 -1, or LRANGE key -10 -1 and LTRIM key 0 -11`,
   );
 const reversed = (key: string): BrokerError =>
   new BrokerError(
@@ -289,5 +289,5 @@ const full = (key: string): BrokerError =>
 const tooLong = (elementsMax: number): BrokerError =>
   new BrokerError(
     'content-too-large',
-    `the reply would have more than ${elementsMax} elements (redis.reply.elements.max), or other clients have not yet read their large replies: request fewer elements`,
+    `the reply would have more than ${elementsMax} elements (redis.reply.elements.max): request fewer elements. A smaller reply can also fail while large replies to other clients are still unread`,
   );

@@ -156,10 +156,11 @@ function problemOf(code: ResultCode | BrokerError | undefined, publishes: readon
     return notCommitted(`a large transaction needs twice its size on disk, and ${code.detail}`);
   // The machine has one code for both causes of a refusal.
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
-    ? ', or it cannot store more deduplication ids: try again later, or shorten its x-deduplication-window'
+    ? ", or the queue cannot store more deduplication ids: try again later, or shorten the queue's x-deduplication-window"
     : '';
   if (code === ResultCode.rejected) return notCommitted(`a queue is full and rejected a message${otherCause}`);
-  if (code === ResultCode.lost) return notCommitted('a queue with messages to acknowledge was deleted');
+  if (code === ResultCode.lost)
+    return notCommitted('the transaction acknowledges messages from a queue that was deleted');
   return notCommitted('a shard in the transaction did not respond: try again');
 }
 

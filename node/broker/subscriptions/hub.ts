@@ -360,7 +360,7 @@ export class Hub implements ChannelContext {
     for (const begin of this.#waiting.splice(0)) begin();
     const error = new BrokerError(
       'connection-forced',
-      `this node has stopped delivering messages to subscribers in vhost '${this.#vhost}'`,
+      `this node has stopped delivering messages to subscribers in vhost '${this.#vhost}': reconnect and subscribe again`,
     );
     for (const subscriber of subscribers) subscriber.end(error);
   }

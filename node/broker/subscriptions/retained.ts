@@ -44,7 +44,7 @@ const superseded = new BrokerError(
 );
 const tooManyDeletions = new BrokerError(
   'precondition-failed',
-  'during the migration, clients have cleared more topics than retained.messages.max, so Warren cannot tell whether they cleared this one. Publish the message to Warren if it is still needed; after a rehearsal, purge amq.retained',
+  'a client may have cleared this retained message during the migration: clients have cleared more topics than Warren can track (retained.messages.max). If the message is still needed, publish it to Warren. After a trial migration, purge amq.retained',
 );
 
 /** Lets other nodes search the last values of this node's replicas. */

@@ -121,11 +121,11 @@ export function changeTopic(
 
 /** Only changes by parts (`by-parts.ts`) meet this. */
 const leftPart =
-  'its exchange or one of its streams already exists with different arguments, perhaps from an earlier attempt: choose another name, or delete them if nobody needs their records';
+  'an exchange or stream that the topic needs already exists with different arguments, perhaps from an earlier attempt: choose another topic name, or delete that exchange or stream if nobody needs the records';
 
 const reasonOf = (refusal: number): string =>
   refusal === Refusal.tooManyParameters
-    ? `until the upgrade is finished, each topic with settings uses one of the ${tenantLimits.parameters} parameters of its virtual host, and all are in use: run "warren upgrade finish"`
+    ? `the virtual host has reached its limit of ${tenantLimits.parameters} parameters. Each topic with settings counts as a parameter until the upgrade is finished: run "warren upgrade finish"`
     : refusalText(refusal);
 
 /** Returns the reply that also makes an entry in the audit log. */
@@ -312,7 +312,7 @@ export function declaredOf(wanted: NewTopic): Arguments {
 /** Throws for a number that `invalidTopic` refuses as too high: its list could fill the heap. */
 export function keysOf({ partitions }: Pick<NewTopic, 'partitions'>): readonly string[] {
   if (typeof partitions !== 'number') return partitions;
-  if (partitions > topicBounds.partitions) throw new Error(`the number of partitions is unchecked: ${partitions}`);
+  if (partitions > topicBounds.partitions) throw new Error(`internal error: unvalidated partition count ${partitions}`);
   return Array.from({ length: partitions }, (_, number) => `${number}`);
 }
 

@@ -155,7 +155,7 @@ export class Decoder {
     const descriptor = code === 0 ? this.value(depth) : undefined;
     if (descriptor !== undefined) code = this.code();
     if (code < 0x50 && (this.#emptyItemsLeft -= count) < 0)
-      throw new DecodeError(`an array has ${count} zero-width items`);
+      throw new DecodeError(`an array has ${count} zero-width items (such as null), which is too many`);
     while (items.length < count) {
       const value = this.#data(code, depth);
       items.push(descriptor === undefined ? value : { type: 'described', descriptor, value });
