@@ -51,7 +51,7 @@ export class Confirms {
   /** Confirms or refuses the tags [first, last]. Each tag is settled once. */
   settle(first: number, last: number, ok: boolean): void {
     if (!(first >= this.#open && first <= last && last <= this.#last))
-      throw new Error(`confirm [${first}, ${last}] is not within the open tags [${this.#open}, ${this.#last}]`);
+      throw new Error(`internal error: confirm [${first}, ${last}] is not within the unconfirmed tags [${this.#open}, ${this.#last}]`);
     if (!ok) this.#refused.push(first, last);
     if (first > this.#open) {
       this.#mark(first, last, ok ? isAcked : isTold);
@@ -92,7 +92,7 @@ export class Confirms {
   #checkUnmarked(first: number, last: number): void {
     const mask = this.#marks.length - 1;
     for (let tag = first; tag <= last; tag++)
-      if (this.#marks[tag & mask] !== isOpen) throw new Error(`publish ${tag} was confirmed twice`);
+      if (this.#marks[tag & mask] !== isOpen) throw new Error(`internal error: publish ${tag} was confirmed twice`);
   }
 
   #grow(needed: number): void {

@@ -100,7 +100,7 @@ export class Settlements {
   take(settled: ReadonlyMap<number, Settlement>): HeldSettlement[] {
     const runs: HeldSettlement[] = [];
     for (const [tag, settlement] of settled) {
-      if (!this.tags.take(tag)) throw new Error(`delivery ${tag} was settled twice`);
+      if (!this.tags.take(tag)) throw new Error(`internal error: delivery ${tag} was settled twice`);
       this.tags.addTaken(runs, settlement);
     }
     return runs;

@@ -166,7 +166,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
           reason ??
             new BrokerError(
               'connection-forced',
-              'the queue for the session or for a shared subscription was deleted, or another connection took over the session',
+              'the client can no longer receive messages: either another connection took over the session, or a queue that stores its messages was deleted',
             ),
         ),
     });

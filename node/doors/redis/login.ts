@@ -151,7 +151,7 @@ export class Login implements ClientLogin {
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `vhost '${vhost}' would hide the keys of database ${database} in vhost '${home}', such as queue '${hidden}': delete that vhost, or those queues`,
+        `database ${database} maps to vhost '${vhost}', but vhost '${home}' also has keys of this database, such as queue '${hidden}'. Delete either vhost '${vhost}' or those queues`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

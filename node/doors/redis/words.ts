@@ -44,7 +44,7 @@ export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InData
     );
   if (key.includes('@') && suffixOfQueue(key) !== '')
     throw new Problem(
-      `ERR invalid key '${textOf(word)}': the suffix '${suffixOfQueue(key)}' is reserved for keys in the database with that number. Use SELECT and omit the suffix`,
+      `ERR invalid key '${textOf(word)}': the suffix '${suffixOfQueue(key)}' is reserved, because Warren uses it to mark the database of a key. Choose the database with SELECT, and omit the suffix`,
     );
   return key + keySuffix;
 }

@@ -55,7 +55,7 @@ export function checkPolicy(
     'access-refused',
     denial.exemptsTls
       ? `The policy of '${name}' denies ${operation} without TLS. Connect to http.tls.port, or through a TLS proxy that is listed in proxies.http.`
-      : `The policy of '${name}' denies ${operation}. Warren cannot evaluate the principals and conditions of that Deny statement, so it applies to every caller. An administrator can remove it from the attribute Policy, and restrict access with user permissions instead.`,
+      : `The policy of '${name}' denies ${operation}. Warren cannot evaluate the principals and conditions of that Deny statement, so the statement applies to every caller. An administrator can remove the statement from the Policy attribute, and restrict access with user permissions instead.`,
   );
 }
 

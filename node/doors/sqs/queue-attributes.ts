@@ -77,7 +77,7 @@ const readOnly = [
 
 /** Returns what is wrong with a stored attribute, or null. */
 export const attributeProblem = (name: string, text: string): string | null =>
-  Object.hasOwn(rules, name) ? rules[name]!.problem(text) : 'it is unknown';
+  Object.hasOwn(rules, name) ? rules[name]!.problem(text) : 'the attribute is unknown';
 
 /** Reads attributes to set. An empty text stands for one that is removed. `before`: those that the queue has. */
 export function readAttributes(given: Input, isFifo: boolean, before: QueueAttributes = {}): QueueAttributes {

@@ -178,7 +178,7 @@ export class SqsService {
   /** The queue that the request names. */
   #queueOf(operation: string, { vhost }: Caller, input: Input): QueueName {
     const need = needs[operation];
-    if (need === undefined) throw new Error(`node/doors/sqs/rights.ts has no row for ${operation}`);
+    if (need === undefined) throw new Error(`internal error: node/doors/sqs/rights.ts has no row for ${operation}`);
     return need === null ? { vhost, name: '' } : this.#work.queues.named(need[0], input, vhost);
   }
 

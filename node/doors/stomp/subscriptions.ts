@@ -169,7 +169,7 @@ export class Subscriptions {
       throw invalid(
         'destination',
         headers.get('destination')!,
-        'a subscription name makes only topic subscriptions durable: add durable:true',
+        'this destination is not a topic, so a subscription name does not make the subscription durable: add durable:true',
       );
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
@@ -194,7 +194,7 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
       const text =
-        'too many subscriptions can match the same message (stomp.overlap.max), so this subscription needs a queue, which the user does not have permission to declare';
+        'the connection has too many subscriptions with overlapping topics (stomp.overlap.max). Each further subscription needs a queue, which the user does not have permission to declare';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -272,7 +272,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has a different topic or selector. This connection cannot change it after waiting for a subscription name to become free: reconnect to change it`;
+      const text = `the subscription in queue '${name}' has a different topic or selector. This connection had to wait for a subscription name that was in use, so it cannot change existing subscriptions: reconnect to change the subscription`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));

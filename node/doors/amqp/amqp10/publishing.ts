@@ -46,7 +46,7 @@ const full = rejected(
 const unknown = rejected(
   new ProtocolError(
     'internal-error',
-    'either a queue has no quorum and may or may not have stored the message, or the message is too large for a stream',
+    'either a queue has no quorum, or the message is too large for a stream. A queue without a quorum may still have stored the message',
     {
       reason: symbol('unavailable'),
     },

@@ -98,7 +98,7 @@ export class Transactions implements Participant {
     const { transactionValuesMax: max } = connection.options;
     if (connection.transactedValues + values > max)
       throw limitExceeded(
-        `the connection's open transactions would exceed the limit of ${max} keys and values (amqp.transaction.values.max)`,
+        `the messages in the connection's open transactions would exceed the limit of ${max} keys and values in their properties and annotations (amqp.transaction.values.max): commit more often`,
       );
     transaction.publishes.push(held);
     transaction.bytes += bytes;

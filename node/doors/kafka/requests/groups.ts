@@ -29,7 +29,7 @@ const lookMilliseconds = 50;
 export const groupOperations = (1 << 3) | (1 << 6) | (1 << 8);
 const firstWithNullProtocol = 7;
 const noRoom =
-  "consumer groups and transactions need 16 streams in the virtual host: delete some queues, or raise the virtual host's max-queues limit";
+  "Warren cannot create the 16 streams in which it stores consumer groups and transactions: delete some queues, or raise the virtual host's max-queues limit";
 
 /** Finds a group for its client, or the error. */
 export async function groupFor(client: KafkaClient, name: string, terms?: FindTerms): Promise<Found | ErrorCode> {

@@ -153,7 +153,7 @@ export const answerEndTxn: HandlerOf<typeof endTxn> = async (client, request, ve
     : client.steps.end(producer, request.committed));
   if (ended === 'late')
     throw new EndConnection(
-      `an EndTxn request for '${producer.id}' may belong to an earlier transaction. It will be applied if the client retries it on a new connection`,
+      `an EndTxn request for '${producer.id}' may belong to an earlier transaction, so the request was not applied. The client can retry the request on a new connection`,
     );
   if (typeof ended !== 'string') return granted(ended);
   return refuse.withoutProducer(refusalOf(client, producer.id, ended, version >= fencedSince.others));

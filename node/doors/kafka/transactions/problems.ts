@@ -11,7 +11,7 @@ const errors: Readonly<Record<Problem, readonly [ErrorCode, string]>> = {
   'unknown-producer': [ErrorCode.invalidProducerIdMapping, 'the producer id is not assigned to this transactional id'],
   fenced: [
     ErrorCode.invalidProducerEpoch,
-    'a newer producer has this transactional id, or the transaction has timed out or was aborted by an administrator',
+    'this producer has been fenced. Possible causes: a newer producer has this transactional id, the transaction has timed out, or an administrator aborted the transaction',
   ],
   invalid: [ErrorCode.invalidTxnState, 'the partition is not part of an open transaction of this producer'],
   busy: [ErrorCode.concurrentTransactions, 'the previous transaction is still being completed'],
@@ -21,7 +21,7 @@ const errors: Readonly<Record<Problem, readonly [ErrorCode, string]>> = {
   'too-many-partitions': [limit, 'the transaction has too many partitions: raise kafka.transaction.partitions.max'],
   'too-many-rows': [
     limit,
-    'the streams are tracking too many open and aborted transactions: delete old records, or raise kafka.transaction.rows.max',
+    'Warren is tracking too many open and aborted transactions: delete old records from topics with aborted transactions, or raise kafka.transaction.rows.max',
   ],
   'redis-groups': [
     limit,

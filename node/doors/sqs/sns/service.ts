@@ -77,7 +77,7 @@ export class SnsService {
     // Another node may have created the key a moment ago.
     if (signatures.certificateAt(url) === null) await clients.whenFresh();
     const body = signatures.certificateAt(url);
-    if (body === null) throw new BrokerError('not-found', 'This cluster has no such certificate.');
+    if (body === null) throw new BrokerError('not-found', 'This cluster has no SNS signing certificate at this URL.');
     return { status: 200, headers: { 'content-type': 'application/x-pem-file' }, body };
   }
 
