@@ -86,7 +86,7 @@ export class Copies {
     if (count > limits.backup.cutsMax)
       throw new BackupError(
         'unavailable',
-        `backups would need ${count} copies of Raft groups on this node, which exceeds backup.cuts.max`,
+        `running backups would need ${count} copies of Raft groups on this node, which exceeds backup.cuts.max: wait for other backups to finish, or raise the setting`,
       );
     const kept: Kept = {
       backup,
@@ -134,7 +134,7 @@ export class Copies {
   use(cut: string): Kept {
     const kept = this.#kept.get(cut);
     if (kept === undefined || kept.problem !== null) {
-      const unknown = 'the node has restarted, or the backup was idle for longer than backup.idle.seconds';
+      const unknown = 'the node no longer has this backup: either the node has restarted, or the backup was idle for longer than backup.idle.seconds';
       throw new BackupError('ended', kept?.problem ?? unknown);
     }
     kept.usedAt = this.#context.clock.now();
@@ -180,7 +180,7 @@ export class Copies {
       )
         release(
           kept,
-          'the disk is nearly full, and the backup prevents files from being deleted: free some space, or stop the publishers',
+          'the backup was stopped, because the disk is nearly full and a running backup prevents files from being deleted: free some space, or stop the publishers',
         );
     }
   }

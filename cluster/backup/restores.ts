@@ -113,7 +113,7 @@ export class RestoreService implements Restores {
       if (state === 'restoring' || state === 'open') return position;
       throw new BackupError(
         'invalid',
-        'the queue or stream is not reserved for this restore: it may have been deleted during the restore',
+        'the queue or stream no longer accepts data from this restore: it may have been deleted during the restore',
       );
     }
     // A forward without messages changes nothing, and its refusal tells the cursor.

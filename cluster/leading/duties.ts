@@ -264,8 +264,8 @@ export class Duties {
       if (!hasDied && !(silentNodes.has(nodes.of(node)) && isSilent(node, nodeDeadMilliseconds / 2))) continue;
       this.#fencing.add(node);
       const event = hasDied
-        ? 'a node process has died; closing its sessions'
-        : 'a node is unreachable; closing its sessions';
+        ? 'a node process has died; requeuing the unacked messages of its clients'
+        : 'a node is unreachable; requeuing the unacked messages of its clients';
       report('warn', event, { peer: node, incarnation });
       this.#ask({ kind: 'fenceNode', node, incarnation }, () => this.#fencing.delete(node));
     }

@@ -56,7 +56,7 @@ export class VersionRaiser {
     if (hold !== null) {
       if (isKnown && this.#areAllRunning()) this.#wait(hold, version);
     } else if (isKnown) {
-      report('info', 'all nodes support a newer state machine version; activating it', { version });
+      report('info', 'all nodes support a newer state machine version; making the upgrade final', { version });
       this.#ask({ kind: 'raiseVersion', version });
     } else if (globalValue(metadata, waitParameter) !== undefined)
       this.#ask({ kind: 'clearParameter', ...global, name: waitParameter });
@@ -92,7 +92,7 @@ export class VersionRaiser {
       this.#isAsking = false;
       if (command.kind !== 'setParameter' || result?.code !== ResultCode.refused) return;
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
-      report('warn', 'the upgrade hold cannot expire, because there are too many global parameters', {});
+      report('warn', 'the upgrade hold cannot expire, because there are too many global parameters to store its start time: delete a global parameter, or run "warren upgrade finish"', {});
     });
   }
 }

@@ -595,7 +595,7 @@ function describeDamaged({ group, replica, hardState: { term, vote }, snapshot, 
     repairTo: unknownIndex,
     entries: [],
     // A damaged replica that was erased, and had not received everything again.
-    damage: damage.length > 0 ? damage : ['the rebuild after earlier damage has not finished'],
+    damage: damage.length > 0 ? damage : ['the replica was damaged earlier, and its rebuild has not finished'],
   };
 }
 

@@ -32,7 +32,7 @@ export class LeaseReport {
     else
       this.#next(tellMilliseconds, () => {
         this.#isTold = true;
-        this.#report('warn', 'metadata lease lost; publishers are blocked', {});
+        this.#report('warn', 'metadata lease lost; publishers are blocked until the cluster confirms that the metadata on this node is current', {});
       });
   }
 

@@ -186,7 +186,7 @@ export class LocalOrigin {
   }
 
   fenced(): void {
-    this.#end('the cluster declared this node unreachable; closing its sessions');
+    this.#end('the cluster declared this node unreachable; closing its client connections');
   }
 
   /**
@@ -196,9 +196,9 @@ export class LocalOrigin {
   replicaHalted(group: number): void {
     // The lease ends even while this incarnation is ending: no session may route by metadata that is about to be emptied.
     if (group === metadataGroup) this.#context.lease.ended();
-    if (group === metadataGroup) this.#end('the metadata replica on this node has halted; closing its sessions');
+    if (group === metadataGroup) this.#end('the metadata replica on this node has halted; closing client connections');
     if (group === volatileGroupOf(this.#id()))
-      this.#end('the in-memory group of this node has halted; closing its sessions');
+      this.#end('the store for exclusive and non-durable queues on this node has halted; closing client connections');
   }
 
   /**
@@ -207,7 +207,7 @@ export class LocalOrigin {
    */
   diskHangs(): void {
     this.#diskHangs = true;
-    this.#end('the disk of this node is not responding; closing its sessions');
+    this.#end('the disk of this node is not responding; closing client connections');
   }
 
   diskAnswers(): void {
@@ -309,7 +309,7 @@ export class LocalOrigin {
       confirming: (milliseconds) => this.confirmTimes.add(milliseconds),
       congestion: () => this.#feed?.congestionChanged(),
       refused: (refusing, sequence) => {
-        events.log('error', 'a batch was rejected as malformed', { group: refusing, sequence });
+        events.log('error', 'a Raft group rejected a batch of commands from this node as malformed; closing client connections', { group: refusing, sequence });
         this.fenced();
       },
       dirty: () => {

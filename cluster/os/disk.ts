@@ -67,7 +67,7 @@ export function createDisk(root: string): Disk {
     },
     async remove(file) {
       const target = resolve(file);
-      if (target === base) throw new Error('the root of the disk cannot be removed');
+      if (target === base) throw new Error('internal error: the root of the data directory cannot be removed');
       // Only an empty folder is removed: nothing here deletes a tree.
       const stats = await fs.promises.lstat(target);
       if (stats.isDirectory()) await fs.promises.rmdir(target);

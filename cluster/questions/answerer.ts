@@ -48,7 +48,7 @@ export class Answerer {
 
   /** Answers questions of this name by `answer` from now on. */
   register(name: string, answer: AnswerQuestion): void {
-    if (this.#functions.has(name)) throw new Error(`RPC ${name} already has a handler`);
+    if (this.#functions.has(name)) throw new Error(`internal error: RPC ${name} already has a handler`);
     this.#functions.set(name, answer);
   }
 

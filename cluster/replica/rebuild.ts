@@ -129,7 +129,7 @@ export class Rebuilds {
     const { node, isCurrent, replicas, leaderOf, statusOf } = this.#context;
     if (id !== metadataGroup) {
       if (!isCurrent())
-        return `the metadata on this node is behind, so the nodes with replicas of group ${id} are not known`;
+        return `the metadata on this node is behind, so the node does not know which nodes have replicas of group ${id}`;
       return replicas(id).filter((other) => other !== node);
     }
     const leader = leaderOf(id);

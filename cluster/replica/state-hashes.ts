@@ -38,7 +38,7 @@ export class StateHashes {
     if (carried === 0) return null;
     const known = this.carriedBy(index);
     if (known === 0 || known === carried) return null;
-    return `the state at entry ${index - stateHashLag} differs from the leader's (hash ${known}, not ${carried})`;
+    return `the state of this replica at log entry ${index - stateHashLag} differs from the leader's (hash ${known}, not ${carried})`;
   }
 
   clear(): void {

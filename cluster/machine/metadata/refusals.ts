@@ -74,16 +74,16 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
     'the node has left the cluster permanently: to rejoin, it needs an empty data directory and a new name',
   [MemberRefusal.otherData]:
     'the node joined the cluster with a different data directory: a node that has lost its data must join as a new node, with a new name',
-  [MemberRefusal.newerProcess]: 'a newer process of this node was started, or the cluster fenced this one',
+  [MemberRefusal.newerProcess]: 'the cluster no longer accepts requests from this process: either a newer process of this node was started, or the node was declared unreachable',
   [MemberRefusal.nameTaken]: 'the name is used by a current or former node of the cluster: choose a new name',
   [MemberRefusal.addressTaken]: 'another node in the cluster has this address: remove or replace that node first',
   [MemberRefusal.numbersUsedUp]: 'the cluster has used up its node numbers, so no more nodes can join',
   [MemberRefusal.tooManyNodes]: 'the cluster has reached the maximum number of nodes',
   [MemberRefusal.lastNode]: 'this is the last node of the cluster, and removing it would lose all data',
   [MemberRefusal.tooFewUp]:
-    'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Start those nodes first',
+    'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Start the nodes that are down first',
   [MemberRefusal.shardDown]:
-    'a shard on this node has no quorum, so it cannot be moved. Nothing was changed. Start the other nodes of that shard first',
+    'a shard on this node has no quorum, so the shard cannot be moved. Nothing was changed. Start the other nodes of that shard first',
   [MemberRefusal.oneAtATime]:
     'another node is leaving, and removing both would leave the shards with fewer replicas: wait until the other node has left',
   [MemberRefusal.notLeaving]: 'the node is not being removed from the cluster',
@@ -98,11 +98,11 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.otherState]: 'the Raft group was changed or deleted in the meantime',
   [MemberRefusal.notEmpty]: 'the Raft group still contains queues',
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
-  [MemberRefusal.noFirstProcess]: "the node's first process is not a member of the cluster, or is leaving it",
+  [MemberRefusal.noFirstProcess]: "an additional process (node.processes) cannot join, because the node's first process is not an active member of the cluster",
   [MemberRefusal.tooManyProcesses]:
     'no more processes can join, because the remaining node numbers are reserved for new nodes: the node continues with its current processes',
   [MemberRefusal.badReplication]:
-    'replication must be 1, 3, 5 or 7: an even number of replicas survives no more failures than the odd one below it',
+    'replication must be 1, 3, 5 or 7: an even number of replicas survives no more failures than the next lower odd number',
   [MemberRefusal.tooFewNodes]:
     'the cluster has too few nodes for this replication factor, because each replica needs its own node: add nodes first (warren cluster join)',
   [Refusal.stalePolicies]: 'the policies of the virtual host are changing: try again',
