@@ -116,5 +116,5 @@ function watch(world: ClientWorld, node: number, group: number): (problem: strin
     replica?.halted !== null ||
     replica.installations !== installations ||
     problem.includes('disk is nearly full') ||
-    (problem.includes('silent') && world.clock.now() > idleAt);
+    (problem.includes('backup was idle') && world.clock.now() > idleAt);
 }
