@@ -102,7 +102,7 @@ function writeNode(out: Exposition, uptimeSeconds: number, { resources }: NodeSt
     '1 if free disk space is below the limit, so publishers are blocked.',
     resources.disk_free_alarm ? 1 : 0,
   );
-  gauge('alarms_memory_used_watermark', 'Always 0: publishers are blocked before memory runs out.', 0);
+  gauge('alarms_memory_used_watermark', 'Always 0: Warren has no memory alarm.', 0);
   gauge('alarms_file_descriptor_limit', 'Always 0: the node limits connections before files and sockets run out.', 0);
 }
 
