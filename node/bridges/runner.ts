@@ -129,7 +129,7 @@ export class Runner {
       return this.#report(
         blocked(
           'the definition was encrypted with a different cluster secret',
-          'set cluster.secret.previous to that secret, or submit the definition again',
+          'set cluster.secret.previous to the old cluster secret, or submit the definition again',
         ),
       );
     if (this.#mayRest(plan)) return this.#enter('paused');
@@ -172,7 +172,7 @@ export class Runner {
     };
     const report = (obstacle: Obstacle | null) => running.isStopping || this.#report(obstacle);
     const held = (alarm: string) =>
-      report(blocked(`publishing is blocked: ${alarm}`, 'check the findings for disk problems'));
+      report(blocked(`publishing is blocked: ${alarm}`, 'check the findings for disk problems (`warren status`)'));
     const broker = new GuardedBroker(node.broker, compartment);
     const info = { principal, protocol: component, remoteAddress: `${component} ${name}`, clientProperties: {} };
     const events = { pause: nothing, resume: nothing, blocked: held, unblocked: nothing, shutdown: fail };

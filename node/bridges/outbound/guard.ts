@@ -48,7 +48,7 @@ export class Guard {
     const refusal = this.#judgeHost(place, this.#nodeHosts(place.port));
     if (refusal === null) return null;
     const way = refusal.isAllowable
-      ? `add ${placeText(place)} to that setting on every node`
+      ? `add ${placeText(place)} to bridges.allow on every node`
       : 'use a different address';
     return `${refusal.reason}: ${way}`;
   }
@@ -158,7 +158,7 @@ export class Guard {
 const clusterPort = 'a port of this cluster';
 
 const never = (place: Place, what: string): Refusal => ({
-  reason: `${placeText(place)} is ${what}, which is never allowed`,
+  reason: `${placeText(place)} is ${what}, so connections to it are never allowed`,
   isAllowable: false,
 });
 

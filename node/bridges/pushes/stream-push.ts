@@ -166,11 +166,11 @@ export class StreamPush implements Work {
       this.#retryLater(first);
     };
     const queue = this.#terms['dead-letter-queue'];
-    if (queue === undefined) return block('', 'fix the handler, or set dead-letter-queue on the push');
+    if (queue === undefined) return block('', 'fix the HTTP endpoint, or set dead-letter-queue on the push');
     this.#deadLetter(first, queue, (problem) =>
       block(
         `, and cannot be dead-lettered to queue '${queue}': ${problem}`,
-        'fix the handler or the dead-letter queue',
+        'fix the HTTP endpoint or the dead-letter queue',
       ),
     );
   }

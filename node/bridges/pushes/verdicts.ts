@@ -31,10 +31,10 @@ type Answered = Extract<Answer, { kind: 'answered' }>;
 const none: ReadonlySet<number> = new Set();
 const hints = {
   forbidden: 'change the URL, or add its address to bridges.allow on every node',
-  lambda: 'AWS Lambda did not run the function; check its state and configuration',
+  lambda: "AWS Lambda did not run the function; check the function's state and configuration",
   unreached: 'start the target, or correct the URL',
   unanswered:
-    "check the target's log; raise the timeout if the target needs more time, or lower the concurrency to match its number of workers",
+    "check the target's log. If the target needs more time, raise the timeout of the push. If the target is overloaded, lower the concurrency of the push",
 };
 
 /** `now`: milliseconds since 1970. */
@@ -82,7 +82,7 @@ function outageHint(status: number): string | null {
   if (status >= 300 && status <= 399) return 'pushes do not follow redirects: use the final URL';
   if ([401, 403, 407].includes(status)) return 'correct the keys or headers that the push uses to authenticate';
   if ([404, 405, 410].includes(status))
-    return 'correct the URL; to reject a single message, the handler must respond with 400 or 500';
+    return 'correct the URL. If the target meant to reject only this message, it must respond with 400 or 500 instead';
   if (status === 429) return 'lower the rate or the concurrency of the push';
   // From 520 on: Cloudflare's words for a server that it cannot reach.
   const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);

@@ -68,7 +68,7 @@ export class Transport {
       closed: (reason, isForbidden) =>
         this.#end(
           isForbidden
-            ? { state: 'blocked', reason, hint: 'change the URI or the node settings' }
+            ? { state: 'blocked', reason, hint: 'change the URI, or change the bridges.* settings of the nodes to allow this connection' }
             : { state: 'down', reason, hint: reconnectHint },
         ),
     });

@@ -46,11 +46,11 @@ export const blocked = (until: Hindrance['until'], reason: string, hint: string)
   hint,
 });
 const alarmed = (alarm: string) =>
-  blocked('time', `publishing is blocked: ${alarm}`, 'check the findings for disk problems');
+  blocked('time', `publishing is blocked: ${alarm}`, 'check the findings for disk problems (`warren status`)');
 export const unreachable: Obstacle = {
   state: 'down',
   reason: 'a destination queue is not responding',
-  hint: 'check the findings for node problems; no messages are lost in the meantime',
+  hint: 'check the findings for node problems (`warren status`); no messages are lost in the meantime',
 };
 
 export const unmeasured: Hindrance = { ...unreachable, until: 'measured' };
@@ -62,13 +62,13 @@ export function loopErrorOf(course: Course, routingKey: string): Hindrance | nul
     return blocked(
       'change',
       `a message with the routing key '${routingKey}' would be routed back to the source and loop forever`,
-      'break the loop: pause or change one of its shovels, or change a binding',
+      'break the loop: pause or change one of the shovels in the loop, or change a binding',
     );
   if (course === 'unknown')
     return blocked(
       'change',
-      'downstream shovels reach more queues than bridges.shovel.circle.queues.max, so Warren cannot check whether the next message would loop',
-      'raise that setting, or pause a downstream shovel',
+      'Warren cannot check whether the next message would loop: other shovels would forward it to more queues than bridges.shovel.circle.queues.max allows',
+      'raise bridges.shovel.circle.queues.max, or pause one of the shovels that would forward the message',
     );
   return null;
 }
@@ -197,7 +197,7 @@ export class Destination {
     if (isNarrowed)
       return blocked(
         'change',
-        `no selector on exchange '${exchange}' matches the next message (routing key '${routingKey}')`,
+        `no selector of the queues bound to exchange '${exchange}' matches the next message (routing key '${routingKey}')`,
         'bind a queue without a selector, or set dest-unroutable to drop',
       );
     return blocked(
@@ -222,7 +222,7 @@ export class Destination {
       const room = this.#rooms.get(queue.uid);
       if (room === undefined) return unmeasured;
       if (room.messages > 0 && room.bytes >= bodyBytes) continue;
-      const hint = 'forwarding resumes when consumers free up space in the queue, or when its limit is raised';
+      const hint = 'forwarding resumes when consumers free up space in the queue, or when the length limit of the queue is raised';
       return { state: 'down', until: 'measured', reason: `queue '${queue.name}' is full`, hint };
     }
     for (const { queue } of limited) {

@@ -31,7 +31,7 @@ const ownShare = 1 / 16;
 
 const crowded: Obstacle = {
   state: 'blocked',
-  reason: 'there is not enough memory for the next message, because other messages from remote brokers are using it',
+  reason: 'there is not enough memory for the next message, because other messages from remote brokers fill the buffer',
   hint: 'pause the shovels that are slow or blocked, or raise bridges.bytes.max',
 };
 

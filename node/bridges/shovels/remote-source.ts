@@ -392,9 +392,9 @@ export class RemoteSource implements Source {
     this.#resting = {
       ...{
         state: 'down',
-        reason: `connections to the source keep closing before the first message arrives, or during the largest message: ${reason}`,
+        reason: `connections to the source keep closing before the first message arrives, or while the largest message is being received: ${reason}`,
       },
-      hint: `the remote broker may count each attempt as a failed delivery, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying; pause and resume to retry immediately`,
+      hint: `the remote broker may count each attempt as a failed delivery, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying. To retry immediately, pause and resume forwarding`,
     };
     this.#later('rest', milliseconds, () => {
       this.#resting = null;
@@ -432,8 +432,8 @@ export class RemoteSource implements Source {
     const position = this.#place === null || this.#isOver ? 0 : this.#place.read(message);
     if (position === 'foreign')
       return connection.fail(
-        'now has a different stream, or a queue, under the source name',
-        'a new stream is read from its first record; if the source is a queue, remove x-stream-offset',
+        'no longer has the original source stream: a different stream or a queue now has the same name',
+        'if the source is a new stream, Warren reads it from the first record. If the source is now a queue, remove x-stream-offset from the definition',
       );
     if (this.#lacking !== null) this.#lack(null);
     if (position === 'known') intake.repeated(message.tag);

@@ -93,8 +93,8 @@ export class Rewriter {
         ? null
         : blocked(
             'change',
-            `the next message may be in a loop: its hop count between brokers has reached ${hops}`,
-            'break the loop, then raise max-hops on this shovel',
+            `the next message may be in a loop: its hop count between brokers has reached ${hops}, and max-hops is ${hopsMax}`,
+            'break the loop, then raise max-hops on this shovel so that the waiting message can be forwarded',
           );
     if (counted === undefined && spent.length === 0) return withMoreHeaders(properties, firstHop);
     return withHeaders(properties, [...spent, hopsHeader], [longField(hopsHeader, hops + 1)]);
