@@ -39,7 +39,7 @@ const linkColumns = (showsVhost: boolean): readonly Column<FederationLink>[] => 
 ];
 
 const warning =
-  'All links to this upstream will be closed. If an exchange link is currently disconnected, its queue remains on the upstream broker and keeps growing.';
+  'All links to this upstream will be closed. Each federated exchange has a queue on the upstream broker. If the link is currently disconnected, Warren cannot delete that queue, and the queue keeps growing.';
 const upstreamColumns: readonly Column<Parameter>[] = [
   { title: 'Upstream', kind: 'name', cell: ({ vhost, name }) => html`${visibleName(name)}<small>${vhost}</small>` },
   {

@@ -89,7 +89,7 @@ export function GroupPage({ route: { names } }: { route: Route }) {
 function progressOf({ lag, lag_max: most, partitions }: Group): string {
   const lacking = partitions.filter(({ offset }) => offset === null).length;
   if (most > lag)
-    return `up to ${counted(most, 'record')} behind: no committed offset in ${counted(lacking, 'partition')}`;
+    return `up to ${counted(most, 'record')} behind (an estimate, because the group has no committed offset in ${counted(lacking, 'partition')})`;
   if (lag > 0) return `${counted(lag, 'record')} behind`;
   if (partitions.length === 0) return 'no committed offsets';
   return partitions.some(({ end }) => end === null) ? 'lag unknown: a partition is unavailable' : 'up to date';

@@ -49,5 +49,5 @@ export function Login({ session }: { session: Session }) {
 /** Returns the message for a refused login. The node does not say whether the name or the password is wrong. */
 const refused = (user: string): string =>
   user === 'guest'
-    ? 'Incorrect username or password, or you are connecting remotely. The user guest can sign in only from the machine that runs this node.'
+    ? 'Incorrect username or password. If both are correct, you may be connecting remotely: the user guest can sign in only from the machine that runs this node.'
     : 'Incorrect username or password.';

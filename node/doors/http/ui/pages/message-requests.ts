@@ -32,7 +32,7 @@ export async function getPayload(message: Message): Promise<Uint8Array> {
     shown.every((byte, at) => byte === bytes[at]);
   if (!isSame)
     throw new Error(
-      'Cannot download the message: its position has changed or it was removed. Refresh the list and try again.',
+      'Cannot download the message: the message is no longer at this position in the queue. Refresh the list and try again.',
     );
   return bytes;
 }

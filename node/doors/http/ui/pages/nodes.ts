@@ -129,18 +129,18 @@ const command = (text: string) => html`<pre class="box">${text}</pre>`;
 const nothing = async () => null;
 
 function addNode(): void {
-  const text = html`<p>Run this command on a machine where Warren is installed. It prints the command that starts the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
+  const text = html`<p>Run this command on a machine where Warren is installed. Its output shows how to start the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
   ask({ title: 'Add node', text, button: 'Close', run: nothing });
 }
 
 function replaceNode(name: string): void {
-  const text = html`<p>If the data of ${name} is intact, restart the node. It will catch up automatically. If its disk is lost, run the following command, which prints the command that starts a replacement node:</p>
+  const text = html`<p>If the data of ${name} is intact, restart the node. It will catch up automatically. If the disk of the node is lost, run the following command. Its output shows how to start a replacement node:</p>
     ${command(`npx warren cluster replace ${name} --http HOST:PORT`)}`;
   ask({ title: `Replace ${name}`, text, button: 'Close', run: nothing });
 }
 
 const singleCopies =
-  'Remove the node even if only one copy of each message remains. A single disk failure would then lose messages.';
+  'Remove the node even if the cluster is then left with only one copy of each message. A single disk failure would then lose messages.';
 
 function removeNode({ node, name }: Member): void {
   ask({

@@ -78,11 +78,11 @@ function readFile(text: string, types: Map<string, ProtoType>): ProtoType {
 
 function readIndexes(reader: RecordReader, file: ProtoType): ProtoType {
   const count = Number(reader.zigzag());
-  if (count < 0) fail('the message indexes are invalid');
+  if (count < 0) fail('the Protobuf message indexes after the schema ID are invalid');
   let type = file;
   // No index means the first message.
   for (let left = Math.max(1, count); left > 0; left--)
-    type = type.messages[count === 0 ? 0 : Number(reader.zigzag())] ?? fail('the message index is not in the schema');
+    type = type.messages[count === 0 ? 0 : Number(reader.zigzag())] ?? fail('the data refers to a Protobuf message type that is not in the schema');
   return type;
 }
 

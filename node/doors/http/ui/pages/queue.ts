@@ -182,7 +182,7 @@ function deletionText({ messages, messages_dlx: leaving = 0, consumers }: Queue)
   return [
     lost !== 0 && `${lostText} will be permanently deleted.`,
     leaving > 0 &&
-      `${counted(leaving, 'message')} in transit to another queue will be lost only if that queue does not exist.`,
+      `${counted(leaving, 'message')} in transit to another queue will still be delivered, unless the target queue does not exist.`,
     consumers !== 0 && `${consumersText} will be cancelled.`,
     "The queue's bindings will also be deleted.",
   ]

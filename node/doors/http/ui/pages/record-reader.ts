@@ -41,13 +41,13 @@ export class RecordReader {
 
   count(depth: number): void {
     checkDepth(depth);
-    if (++this.#values > valuesMax) fail(`there are more than ${valuesMax} values`);
+    if (++this.#values > valuesMax) fail(`the data contains more than ${valuesMax} values`);
   }
 
   /** Counts a text of the schema that the result repeats, and returns it. */
   repeat(text: string): string {
     this.#length += text.length;
-    return this.#length > lengthMax ? fail(`the result has more than ${lengthMax} characters`) : text;
+    return this.#length > lengthMax ? fail(`the decoded data has more than ${lengthMax} characters`) : text;
   }
 
   /** Returns the place after the next `length` bytes. */

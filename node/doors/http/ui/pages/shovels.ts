@@ -104,7 +104,7 @@ export const ShovelPage = ({ route }: { route: Route }) =>
 
 const sameVhost = 'Same virtual host';
 const addressChoice = 'AMQP 1.0 address';
-const uriHelp = 'For another broker: amqp://USER:PASSWORD@HOST/VHOST';
+const uriHelp = 'If the source is on another broker, enter its URI: amqp://USER:PASSWORD@HOST/VHOST';
 const moreHelp =
   'JSON, such as {"dest-exchange-key": "orders.old", "src-delete-after": "queue-length"}. If the source is an exchange, src-exchange-key sets the binding key.';
 
@@ -137,7 +137,7 @@ function add(chosen: string, vhosts: readonly string[]): void {
         name: 'toUri',
         label: 'Destination URI',
         optional: true,
-        help: 'For another broker. Overrides the destination virtual host.',
+        help: 'Enter a URI only if the destination is on another broker. The URI overrides the destination virtual host.',
       },
       { name: 'more', label: 'Additional fields', optional: true, help: moreHelp },
     ],

@@ -69,7 +69,7 @@ export function changeRetention(topic: Topic): void {
   const apply = async (after: Retention) => {
     await put(pathOf(topic), { settings: settingsFor(after, before), if: 'present' });
     const { retention }: Topic = await get(`${pathOf(topic)}?streams_count=0`);
-    const why = keepsLess(retention, after) ? ' A policy prevents a longer retention.' : '';
+    const why = keepsLess(retention, after) ? ' A policy limits the retention to less than you requested.' : '';
     return `Retention of ${shown}: ${retentionText(retention)}.${why}`;
   };
   ask({
