@@ -52,8 +52,13 @@ export class CommitJudge {
     }
     for (const id of seen)
       if (!remaining.has(id) && !acknowledgedBy.has(id))
-        report('torn', id, 'was acknowledged in a transaction, but none of the publishes in that transaction were stored');
-    for (const id of left) if (!remaining.delete(id)) report('duplicate', id, 'was in its queue twice at the end of the run');
+        report(
+          'torn',
+          id,
+          'was acknowledged in a transaction, but none of the publishes in that transaction were stored',
+        );
+    for (const id of left)
+      if (!remaining.delete(id)) report('duplicate', id, 'was in its queue twice at the end of the run');
     return violations.slice(0, violationsMax);
   }
 }

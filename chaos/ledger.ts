@@ -59,7 +59,8 @@ export class Ledger {
     this.#pending += lineOf(event);
     if (this.#pending.length < batchBytes) return;
     this.#flush();
-    if (this.#pending.length > pendingLengthMax) this.#fail(`the disk is too slow: ${this.#pending.length} bytes are waiting to be written`);
+    if (this.#pending.length > pendingLengthMax)
+      this.#fail(`the disk is too slow: ${this.#pending.length} bytes are waiting to be written`);
   };
 
   /** Resolves when everything is on the disk, or the disk has failed. Later events are dropped. */

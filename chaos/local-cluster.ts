@@ -337,7 +337,8 @@ const programPath = (): string => join(packageFolder(), 'dist', 'node', 'main.js
 export function packageFolder(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'package.json'))) {
-    if (folder === dirname(folder)) throw new Error('cannot find Warren\'s package.json in any parent directory of the chaos suite');
+    if (folder === dirname(folder))
+      throw new Error("cannot find Warren's package.json in any parent directory of the chaos suite");
     folder = dirname(folder);
   }
   return folder;

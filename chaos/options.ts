@@ -178,7 +178,9 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   const names = protocol.split(',');
   const known = protocols.filter((name) => names.includes(name));
   if (known.length < names.length || (known.length > 1 && known.includes('kafka')))
-    throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or a comma-separated list of protocols other than kafka`);
+    throw new Error(
+      `--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or a comma-separated list of protocols other than kafka`,
+    );
   if (known.some((name) => name === 'kafka' || name === 'mqtt') && target !== 'local')
     throw new Error(`--protocol = "${protocol}": needs --target local`);
   const used = readFeatures(wanted);

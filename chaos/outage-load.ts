@@ -70,7 +70,9 @@ export class OutageLoad implements Load {
   async finish(signal?: AbortSignal): Promise<DrainReport> {
     const since = performance.now();
     const unchecked = () => this.#queues.find(({ checkedAt }) => checkedAt < since);
-    const incomplete = (await until(() => !unchecked(), signal)) ? null : `the expiry of queue ${unchecked()?.name} could not be checked`;
+    const incomplete = (await until(() => !unchecked(), signal))
+      ? null
+      : `the expiry of queue ${unchecked()?.name} could not be checked`;
     await this.stop();
     return { unanswered: 0, leftovers: [], incomplete, violations: this.#violations };
   }

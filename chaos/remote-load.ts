@@ -87,9 +87,12 @@ export class RemoteLoad implements Load {
       await until(() => awaited() === 0, signal);
     }
     await this.stop();
-    let incomplete = signal?.aborted ? 'the run was interrupted before all remaining messages were consumed' : this.#trouble;
+    let incomplete = signal?.aborted
+      ? 'the run was interrupted before all remaining messages were consumed'
+      : this.#trouble;
     if (incomplete === null) for (const judge of judges) judge.finish();
-    if (!hasEnough) incomplete ??= `too little traffic to check: a shovel or federation link had fewer than ${takenMin} confirmed messages`;
+    if (!hasEnough)
+      incomplete ??= `too little traffic to check: a shovel or federation link had fewer than ${takenMin} confirmed messages`;
     const total = (name: 'taken' | 'repeats') => sum(judges.map(({ counts }) => counts[name]));
     const remote = { arrived: total('taken'), repeats: total('repeats'), kills: this.#kills };
     return { unanswered, leftovers: [], incomplete, violations: judges.flatMap((judge) => judge.violations), remote };

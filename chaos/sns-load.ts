@@ -71,14 +71,16 @@ export class SnsLoad implements Load {
     this.#isStopping = true;
     await until(() => this.#publishers === 0, signal);
     let incomplete = await this.#drain(signal).then(
-      () => (signal?.aborted ? 'the run was interrupted before all remaining messages were consumed' : this.#handler.trouble),
+      () =>
+        signal?.aborted ? 'the run was interrupted before all remaining messages were consumed' : this.#handler.trouble,
       (error: Error) => `the queues that subscribe to the SNS topics could not be read: ${error.message}`,
     );
     await this.stop();
     if (incomplete === null) this.#judge.finish();
     const { counts: sns, violations } = this.#judge;
     const fewest = this.#fewestAnswers();
-    if (fewest < takenMin) incomplete ??= `too little traffic to check: an SNS topic confirmed only ${fewest} publishes`;
+    if (fewest < takenMin)
+      incomplete ??= `too little traffic to check: an SNS topic confirmed only ${fewest} publishes`;
     return { unanswered: signal?.aborted ? 0 : this.#publishers, leftovers: [], incomplete, violations, sns };
   }
 

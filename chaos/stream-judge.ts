@@ -42,7 +42,8 @@ export class StreamJudge {
 
   /** A reader that expected the record at `next` got this one. Returns the offset that it expects now. */
   read(reader: string, next: number, offset: number, id: string): number {
-    if (offset !== next) this.#report('order', id, `was read at offset ${offset} by ${reader}, which expected offset ${next}`);
+    if (offset !== next)
+      this.#report('order', id, `was read at offset ${offset} by ${reader}, which expected offset ${next}`);
     const known = this.#records[offset];
     if (known === undefined) this.#first(offset, id);
     else if (known !== id)

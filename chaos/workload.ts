@@ -300,7 +300,8 @@ export class Workload implements Load {
         incomplete = isOpen
           ? 'timed out while draining the queues: messages were still arriving'
           : 'a queue could not be consumed through every node';
-      else if (signal?.aborted === true) incomplete = 'the run was interrupted before all remaining messages were consumed';
+      else if (signal?.aborted === true)
+        incomplete = 'the run was interrupted before all remaining messages were consumed';
       if (incomplete !== null) break;
       await sleep(50);
     }

@@ -88,7 +88,8 @@ export const violationWords: Readonly<Record<Violation['kind'], string>> = {
   lost: 'A message was confirmed to its publisher but never delivered.',
   phantom: 'A consumer received a message that no client had sent, or that was not in the queue.',
   corrupt: 'A delivered message had a different body than the published message.',
-  duplicate: 'A message was delivered more times than it was published, and the extra deliveries were not flagged as redelivered.',
+  duplicate:
+    'A message was delivered more times than it was published, and the extra deliveries were not flagged as redelivered.',
   uncommitted: 'A message was delivered although its transaction was rolled back, rejected or never committed.',
   torn: 'A transaction was only partially applied.',
   flag: 'A message was delivered again without the redelivered flag.',
@@ -96,8 +97,7 @@ export const violationWords: Readonly<Record<Violation['kind'], string>> = {
   back: 'A message was delivered after it had been settled, purged or deleted.',
   early: 'A message was delivered before its scheduled delivery time.',
   order: 'Messages left their queue in a different order than they entered it.',
-  unroutable:
-    'A message was wrongly returned as unroutable: its queue existed, or the message was also delivered.',
+  unroutable: 'A message was wrongly returned as unroutable: its queue existed, or the message was also delivered.',
   unreturned: 'A mandatory message matched no queue, but was confirmed without being returned.',
   'late return': 'A message was returned after it had been confirmed.',
   existence: 'The broker reported an existing queue as missing, or a missing queue as existing.',

@@ -75,7 +75,11 @@ const partitions: readonly Scenario[] = [
     const { left, right } = halves(stage, false);
     return links(stage, 'halves', left, bothWays(left, right), cut);
   }),
-  partition('partition-ring', 'each node can reach only some of the other nodes, and no two nodes reach the same set', ring),
+  partition(
+    'partition-ring',
+    'each node can reach only some of the other nodes, and no two nodes reach the same set',
+    ring,
+  ),
   partition('partition-bridge', 'two groups of nodes are connected only through one node', (stage) => {
     const { left, right } = halves(stage, true);
     return links(stage, 'bridge', [...left, ...right], bothWays(left, right), cut);

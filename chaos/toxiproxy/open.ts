@@ -45,7 +45,9 @@ export async function openToxiproxy(options: ToxiproxyOptions = {}): Promise<Tox
   }
   if (isAbsolute(use) || use.startsWith('.')) return await openProcess(use);
   if (use.includes(':')) return await openServer(use);
-  throw new Error(`invalid value "${use}" for --toxiproxy or TOXIPROXY_URL. Use "embedded", "path" (toxiproxy-server on the PATH), the path of an executable, or a server URL`);
+  throw new Error(
+    `invalid value "${use}" for --toxiproxy or TOXIPROXY_URL. Use "embedded", "path" (toxiproxy-server on the PATH), the path of an executable, or a server URL`,
+  );
 }
 
 async function openServer(address: string): Promise<ToxiproxyHandle> {

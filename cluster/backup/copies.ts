@@ -134,7 +134,8 @@ export class Copies {
   use(cut: string): Kept {
     const kept = this.#kept.get(cut);
     if (kept === undefined || kept.problem !== null) {
-      const unknown = 'the node no longer has this backup: either the node has restarted, or the backup was idle for longer than backup.idle.seconds';
+      const unknown =
+        'the node no longer has this backup: either the node has restarted, or the backup was idle for longer than backup.idle.seconds';
       throw new BackupError('ended', kept?.problem ?? unknown);
     }
     kept.usedAt = this.#context.clock.now();

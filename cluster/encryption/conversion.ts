@@ -53,7 +53,11 @@ export class Conversion {
     putNodeKeyAside(disk).then(
       () => report('info', 'all files are decrypted; the next start does not need a key', {}),
       (error: Error) => {
-        report('warn', 'all files are decrypted, but the files with the unused node key could not be renamed; retrying. Keep the encryption key configured until this succeeds', { error: error.message });
+        report(
+          'warn',
+          'all files are decrypted, but the files with the unused node key could not be renamed; retrying. Keep the encryption key configured until this succeeds',
+          { error: error.message },
+        );
         this.#wait();
       },
     );

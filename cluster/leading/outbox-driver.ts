@@ -183,7 +183,11 @@ export class OutboxDriver {
         const view = last.views.get(ordinal) ?? null;
         // An owed message is live. If it is missing here, this replica is damaged and must not decide about it.
         if (view === null && isOwed())
-          group.halt(new Error(`the replica is damaged: message ${ordinal} of log entry ${index} is waiting to be forwarded but cannot be read`));
+          group.halt(
+            new Error(
+              `the replica is damaged: message ${ordinal} of log entry ${index} is waiting to be forwarded but cannot be read`,
+            ),
+          );
         else done(view);
       };
       if (last.index === index && last.views.has(ordinal)) return answer();

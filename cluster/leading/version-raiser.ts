@@ -92,7 +92,11 @@ export class VersionRaiser {
       this.#isAsking = false;
       if (command.kind !== 'setParameter' || result?.code !== ResultCode.refused) return;
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
-      report('warn', 'the upgrade hold cannot expire, because there are too many global parameters to store its start time: delete a global parameter, or run "warren upgrade finish"', {});
+      report(
+        'warn',
+        'the upgrade hold cannot expire, because there are too many global parameters to store its start time: delete a global parameter, or run "warren upgrade finish"',
+        {},
+      );
     });
   }
 }

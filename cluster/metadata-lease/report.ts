@@ -32,7 +32,11 @@ export class LeaseReport {
     else
       this.#next(tellMilliseconds, () => {
         this.#isTold = true;
-        this.#report('warn', 'metadata lease lost; publishers are blocked until the cluster confirms that the metadata on this node is current', {});
+        this.#report(
+          'warn',
+          'metadata lease lost; publishers are blocked until the cluster confirms that the metadata on this node is current',
+          {},
+        );
       });
   }
 

@@ -309,7 +309,11 @@ export class LocalOrigin {
       confirming: (milliseconds) => this.confirmTimes.add(milliseconds),
       congestion: () => this.#feed?.congestionChanged(),
       refused: (refusing, sequence) => {
-        events.log('error', 'a Raft group rejected a batch of commands from this node as malformed; closing client connections', { group: refusing, sequence });
+        events.log(
+          'error',
+          'a Raft group rejected a batch of commands from this node as malformed; closing client connections',
+          { group: refusing, sequence },
+        );
         this.fenced();
       },
       dirty: () => {

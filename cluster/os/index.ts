@@ -33,7 +33,8 @@ export function createRandom(): Random {
   let used = pool.length;
   return {
     integer(bound) {
-      if (!Number.isInteger(bound) || bound < 1 || bound > 2 ** 32) throw new Error(`internal error: the random number bound ${bound} is out of range`);
+      if (!Number.isInteger(bound) || bound < 1 || bound > 2 ** 32)
+        throw new Error(`internal error: the random number bound ${bound} is out of range`);
       if (used === pool.length) {
         randomFillSync(pool);
         used = 0;

@@ -180,7 +180,8 @@ export class Replicas {
     const name = isFirst ? queuesKind : (this.metadata.placement(id)?.kind ?? this.#kinds.get(id));
     if (!isFirst) this.#kinds.set(id, name);
     const kind = (this.#context.options.groupKinds ?? groupKinds)[name ?? ''];
-    if (kind === undefined) throw new Error(`Raft group ${id} is of an unknown kind: ${name ?? 'the group was deleted'}`);
+    if (kind === undefined)
+      throw new Error(`Raft group ${id} is of an unknown kind: ${name ?? 'the group was deleted'}`);
     return kind;
   }
 

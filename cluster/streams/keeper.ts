@@ -266,9 +266,13 @@ export class Keeper {
     if (!segments.has({ group: group.id, range: closed.number }))
       await this.#write(waiting, work).catch((error: Error) => {
         if (!(error instanceof CannotLink)) throw error;
-        report('info', 'records of high-throughput streams are written to disk twice, because the file system does not support hard links', {
-          error: error.message,
-        });
+        report(
+          'info',
+          'records of high-throughput streams are written to disk twice, because the file system does not support hard links',
+          {
+            error: error.message,
+          },
+        );
         return this.#write(waiting, work);
       });
     assert(segments.has({ group: group.id, range: closed.number }), 'the log would forget a range without a segment');

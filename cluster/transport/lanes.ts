@@ -58,7 +58,8 @@ export class OutgoingLane {
   send(kind: number, pieces: readonly Uint8Array[]): boolean {
     let bytes = 0;
     for (let i = 0; i < pieces.length; i++) bytes += pieces[i]!.length;
-    if (bytes > this.#frameBytesMax) throw new Error(`internal error: cannot send a frame of ${bytes} bytes, ${this.#frameBytesMax} allowed`);
+    if (bytes > this.#frameBytesMax)
+      throw new Error(`internal error: cannot send a frame of ${bytes} bytes, ${this.#frameBytesMax} allowed`);
     if (kind < 1 || kind > 255) throw new Error(`internal error: invalid frame kind ${kind}`);
     if (this.bufferedBytes + bytes + frameHeaderBytes > this.#bytesMax) {
       this.#full = true;

@@ -29,7 +29,8 @@ export const look = { kind: 'look' } as const;
 const batchRowsMax = 500;
 const batchCharactersMax = 256 * 1024;
 
-export const runIsOver = () => new BackupProblem('another command has ended this restore by finishing or abandoning it');
+export const runIsOver = () =>
+  new BackupProblem('another command has ended this restore by finishing or abandoning it');
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(

@@ -128,7 +128,11 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   renew(principal: Principal): BrokerError | null {
     const { user } = this.info.principal;
-    if (principal.grant === undefined) return new BrokerError('not-allowed', 'the new secret is not a token: only an OAuth 2 token can be renewed on an open connection');
+    if (principal.grant === undefined)
+      return new BrokerError(
+        'not-allowed',
+        'the new secret is not a token: only an OAuth 2 token can be renewed on an open connection',
+      );
     if (principal.user !== user)
       return new BrokerError(
         'not-allowed',

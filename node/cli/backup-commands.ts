@@ -9,7 +9,8 @@ const storeFlags: Flags = {
   },
   's3-addressing': {
     value: 'STYLE',
-    about: 'the S3 URL style: "virtual", "path" or "auto". "auto" uses virtual-hosted URLs for Amazon S3 and path-style URLs for other servers',
+    about:
+      'the S3 URL style: "virtual", "path" or "auto". "auto" uses virtual-hosted URLs for Amazon S3 and path-style URLs for other servers',
   },
   patience: {
     value: 'SECONDS',
@@ -25,7 +26,8 @@ const keyFlag: Flags = {
 const backupFlag: Flags = { backup: { value: 'ID', about: 'the backup to use; default: the latest matching backup' } };
 const vhost = {
   value: 'VHOST',
-  about: 'only this virtual host. With --topic or --queue, this flag specifies where that topic or queue is, and defaults to /',
+  about:
+    'only this virtual host. With --topic or --queue, this flag specifies where that topic or queue is, and defaults to /',
 };
 const where =
   'DIR can also be s3://BUCKET/PREFIX. The credentials and region come from the AWS environment variables, a profile or an IAM role.';

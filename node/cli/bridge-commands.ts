@@ -40,7 +40,8 @@ const definitionFlags: Flags = {
   },
   'aws-region': {
     value: 'REGION',
-    about: 'the AWS region, for signing requests to AWS Lambda; requires --aws-access-key-id and --aws-secret-access-key-file',
+    about:
+      'the AWS region, for signing requests to AWS Lambda; requires --aws-access-key-id and --aws-secret-access-key-file',
   },
   'aws-access-key-id': { value: 'ID', about: 'the AWS access key ID' },
   'aws-secret-access-key-file': { value: 'FILE', about: 'a file with the AWS secret access key' },

@@ -17,7 +17,8 @@ const groupProtocol: Flag = {
 /** For actions whose `--user` is not who asks. */
 const login: Flag = {
   value: 'NAME',
-  about: 'the user to log in as; default: WARREN_CLI_USER. If that variable is not set, the default is the value of --user when you give a password, and guest otherwise',
+  about:
+    'the user to log in as; default: WARREN_CLI_USER. If that variable is not set, the default is the value of --user when you give a password, and guest otherwise',
 };
 const limited: Flags = {
   user: { value: 'USER', about: 'the user to which the limit applies' },
@@ -25,7 +26,8 @@ const limited: Flags = {
   vhost: { value: 'VHOST', about: 'the virtual host to which the limit applies' },
 };
 const scram: Flag = {
-  about: 'allows the user to log in with SCRAM. The stored SCRAM keys make the password faster to crack if a disk is stolen',
+  about:
+    'allows the user to log in with SCRAM. The stored SCRAM keys make the password faster to crack if a disk is stolen',
 };
 const sort = (columns: string): Flag => ({
   value: 'COLUMN',

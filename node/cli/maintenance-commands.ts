@@ -25,7 +25,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       '': {
         words: 'NODE',
         about:
-          "moves all Raft leaders off the node and waits until the node is safe to stop. Clients stay connected until you stop the node",
+          'moves all Raft leaders off the node and waits until the node is safe to stop. Clients stay connected until you stop the node',
         flags: {
           end: {
             about:

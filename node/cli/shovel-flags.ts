@@ -76,13 +76,18 @@ export const upstreamFieldFlags: Flags = {
   },
   'queue-type': {
     value: 'TYPE',
-    about: 'for federated exchanges: the type of the queue that the link declares on the upstream broker; default: classic',
+    about:
+      'for federated exchanges: the type of the queue that the link declares on the upstream broker; default: classic',
     choices: ['classic', 'quorum'],
   },
   expires: {
     value: 'MILLISECONDS',
-    about: "for federated exchanges: how long the link's queue on the upstream broker is kept after the link disconnects",
+    about:
+      "for federated exchanges: how long the link's queue on the upstream broker is kept after the link disconnects",
   },
-  'message-ttl': { value: 'MILLISECONDS', about: "for federated exchanges: the message TTL in the link's queue on the upstream broker" },
+  'message-ttl': {
+    value: 'MILLISECONDS',
+    about: "for federated exchanges: the message TTL in the link's queue on the upstream broker",
+  },
   paused: { about: 'pauses the upstream, so that its links move nothing until you resume it' },
 };

@@ -80,7 +80,10 @@ export const RestoreState = v.object({
     v.nullable(text),
     'The backup used by another unfinished restore of this queue or stream. Null if there is no other restore.',
   ),
-  has_readers: about(flag, 'True if nothing has been restored into the stream yet and it has readers, not counting Kafka and Redis clients.'),
+  has_readers: about(
+    flag,
+    'True if nothing has been restored into the stream yet and it has readers, not counting Kafka and Redis clients.',
+  ),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });
 export type RestoreState = Shape<typeof RestoreState>;

@@ -38,7 +38,10 @@ const item = {
     component: text,
     value: v.unknown(),
     inactive: v.optional(
-      about(flag, 'True if the push cannot run, because its stored definition is unreadable or its user was deleted. Imports skip inactive items.'),
+      about(
+        flag,
+        'True if the push cannot run, because its stored definition is unreadable or its user was deleted. Imports skip inactive items.',
+      ),
     ),
     accounts,
   }),

@@ -182,7 +182,10 @@ export const DeadLetters = v.object({
   reason: text,
   exchange: text,
   routing_key: text,
-  messages: about(integer, 'The number of dead letters with this source queue and reason, among the messages that were examined.'),
+  messages: about(
+    integer,
+    'The number of dead letters with this source queue and reason, among the messages that were examined.',
+  ),
   first: about(
     number,
     'The time when the first of these messages was dead-lettered, in milliseconds since the Unix epoch.',

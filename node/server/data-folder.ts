@@ -129,7 +129,8 @@ function takeDataFolder(config: NodeConfig, self: ProcessName): DataFolderResult
     if (refused !== null) return { ok: false, error: refused };
     makeFolder(path);
     const incarnation = takeIncarnation(path, self);
-    if (incarnation === null) return { ok: false, error: `data directory ${path}: another Warren process is starting with this directory` };
+    if (incarnation === null)
+      return { ok: false, error: `data directory ${path}: another Warren process is starting with this directory` };
     replaceFile(path, 'pid', `${pidToStop(config, self)}\n`);
     return { ok: true, folder: openedFolder(config, found.identity, incarnation, self) };
   } catch (error) {
@@ -175,11 +176,15 @@ function openedFolder(config: NodeConfig, found: Identity | null, first: number,
       rmSync(join(path, 'joining'), { force: true });
     },
     begin() {
-      if (identity === null) throw new Error('internal error: cannot create the message store before the data directory has an identity file');
+      if (identity === null)
+        throw new Error(
+          'internal error: cannot create the message store before the data directory has an identity file',
+        );
       if (!identity.begun) identity = writeIdentity(path, { ...identity, begun: true });
     },
     rescue() {
-      if (identity === null) throw new Error('internal error: cannot enter rescue mode, because the data directory has no identity file');
+      if (identity === null)
+        throw new Error('internal error: cannot enter rescue mode, because the data directory has no identity file');
       if (identity.isRescued !== true) identity = writeIdentity(path, { ...identity, isRescued: true });
     },
     markSecondCluster() {
@@ -244,7 +249,8 @@ function inspect(path: string): Found | string {
     return { identity: null, owner: livingOwner(path) };
   }
   // The first incarnation is durable before the identity, and each file outlives the creation of the next. Without any, numbers would repeat.
-  if (incarnations(path).length === 0) return `data directory ${path}: damaged: its incarnation file is missing. The node needs this file, which counts its restarts, to start safely`;
+  if (incarnations(path).length === 0)
+    return `data directory ${path}: damaged: its incarnation file is missing. The node needs this file, which counts its restarts, to start safely`;
   const identity = readIdentity(path);
   if (
     typeof identity === 'object' &&

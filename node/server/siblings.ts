@@ -120,7 +120,10 @@ export class Siblings {
     const reader = next?.reader ?? ++this.#lastReader;
     const at = next?.at ?? 0;
     const text = next === undefined ? await this.#render(path, query) : this.#texts.get(reader);
-    if (text === undefined) throw new Error('this process discarded its metrics before the requesting process had read them all; request the metrics again');
+    if (text === undefined)
+      throw new Error(
+        'this process discarded its metrics before the requesting process had read them all; request the metrics again',
+      );
     this.#texts.delete(reader);
     const end = at + pageLength;
     if (end >= text.length) return { text: text.slice(at), next: null };

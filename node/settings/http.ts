@@ -163,7 +163,12 @@ export const httpSettings = {
     64 * MiB,
     'The warren migrate command imports messages in batches. This is the maximum total size of the routing keys and message properties in one batch.',
   ),
-  'http.find.milliseconds': integer(250, 1, 10_000, 'A message search over HTTP runs in steps. This is the time limit for one step.'),
+  'http.find.milliseconds': integer(
+    250,
+    1,
+    10_000,
+    'A message search over HTTP runs in steps. This is the time limit for one step.',
+  ),
   'http.find.messages.max': integer(
     100_000,
     1,

@@ -53,7 +53,10 @@ const ofMessages = [
   set('MQTT packet', 'mqtt.packet.bytes.max'),
   set('AMQP 1.0 message, excluding its body', 'amqp.sections.bytes.max'),
   set('List, map and array items in an AMQP 1.0 message, excluding its body', 'amqp.values.max'),
-  set("List, map and array items in the messages of one AMQP 1.0 connection's open transactions", 'amqp.transaction.values.max'),
+  set(
+    "List, map and array items in the messages of one AMQP 1.0 connection's open transactions",
+    'amqp.transaction.values.max',
+  ),
   set('STOMP frame body', 'stomp.body.bytes.max'),
   set("Total size of a STOMP frame's headers", 'stomp.headers.bytes.max'),
   set('Headers per STOMP frame', 'stomp.headers.max'),

@@ -74,7 +74,8 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
     'the node has left the cluster permanently: to rejoin, it needs an empty data directory and a new name',
   [MemberRefusal.otherData]:
     'the node joined the cluster with a different data directory: a node that has lost its data must join as a new node, with a new name',
-  [MemberRefusal.newerProcess]: 'the cluster no longer accepts requests from this process: either a newer process of this node was started, or the node was declared unreachable',
+  [MemberRefusal.newerProcess]:
+    'the cluster no longer accepts requests from this process: either a newer process of this node was started, or the node was declared unreachable',
   [MemberRefusal.nameTaken]: 'the name is used by a current or former node of the cluster: choose a new name',
   [MemberRefusal.addressTaken]: 'another node in the cluster has this address: remove or replace that node first',
   [MemberRefusal.numbersUsedUp]: 'the cluster has used up its node numbers, so no more nodes can join',
@@ -98,7 +99,8 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.otherState]: 'the Raft group was changed or deleted in the meantime',
   [MemberRefusal.notEmpty]: 'the Raft group still contains queues',
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
-  [MemberRefusal.noFirstProcess]: "an additional process (node.processes) cannot join, because the node's first process is not an active member of the cluster",
+  [MemberRefusal.noFirstProcess]:
+    "an additional process (node.processes) cannot join, because the node's first process is not an active member of the cluster",
   [MemberRefusal.tooManyProcesses]:
     'no more processes can join, because the remaining node numbers are reserved for new nodes: the node continues with its current processes',
   [MemberRefusal.badReplication]:

@@ -11,7 +11,8 @@ const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>',
 
 export function isStored({ status, header }: Answer): boolean {
   // A web server at a wrong endpoint may answer 200 to anything.
-  if (status < 300 && header('etag') === '') throw new Error('the response has no ETag, so it is not from S3: the endpoint may be another web server');
+  if (status < 300 && header('etag') === '')
+    throw new Error('the response has no ETag, so it is not from S3: the endpoint may be another web server');
   return status < 300;
 }
 

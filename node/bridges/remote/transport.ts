@@ -68,7 +68,11 @@ export class Transport {
       closed: (reason, isForbidden) =>
         this.#end(
           isForbidden
-            ? { state: 'blocked', reason, hint: 'change the URI, or change the bridges.* settings of the nodes to allow this connection' }
+            ? {
+                state: 'blocked',
+                reason,
+                hint: 'change the URI, or change the bridges.* settings of the nodes to allow this connection',
+              }
             : { state: 'down', reason, hint: reconnectHint },
         ),
     });

@@ -222,7 +222,8 @@ export class Destination {
       const room = this.#rooms.get(queue.uid);
       if (room === undefined) return unmeasured;
       if (room.messages > 0 && room.bytes >= bodyBytes) continue;
-      const hint = 'forwarding resumes when consumers free up space in the queue, or when the length limit of the queue is raised';
+      const hint =
+        'forwarding resumes when consumers free up space in the queue, or when the length limit of the queue is raised';
       return { state: 'down', until: 'measured', reason: `queue '${queue.name}' is full`, hint };
     }
     for (const { queue } of limited) {

@@ -69,7 +69,10 @@ export class Restoring {
   async begin(): Promise<void> {
     const { metadata, backups } = this.#cluster;
     if (backups.rescuedLogs !== null)
-      throw new BrokerError('precondition-failed', 'this node runs with cluster.rescue and cannot accept a restore: restore into a new cluster');
+      throw new BrokerError(
+        'precondition-failed',
+        'this node runs with cluster.rescue and cannot accept a restore: restore into a new cluster',
+      );
     await asBrokerErrors(backups.catchUp());
     if (!isInForce('exactRestores', metadata.machineVersion))
       throw new BrokerError('precondition-failed', notYetInForce('exactRestores', 'a restore', metadata));
@@ -110,7 +113,10 @@ export class Restoring {
     const full = { ...step, series: name.series } as RestoreStep;
     if (record !== undefined && isStream(metadata, record.shard)) {
       if (full.kind === 'offsets')
-        throw new BrokerError('precondition-failed', 'this route cannot restore offsets: use POST /api/restore/offsets');
+        throw new BrokerError(
+          'precondition-failed',
+          'this route cannot restore offsets: use POST /api/restore/offsets',
+        );
       const send = (one: RestoreStep) => asBrokerErrors(restores.step(record.shard, record.uid, one), what);
       const { state, position } = await (full.kind === 'claim' ? this.#claim(record, name, step, send) : send(full));
       const rival = this.#rivalOf(record, name);

@@ -240,7 +240,10 @@ function readWanted(
   const isTracked = readTracking(table);
   if (isTracked === null) return invalid(trackingArgument, 'it must be true or false');
   if (isTracked && (tag.startsWith(generatedTag) || Buffer.byteLength(tag) > nameBytesMax))
-    return invalid(trackingArgument, 'the offset is stored under the consumer tag, so the client must choose the tag instead of using a server-generated tag');
+    return invalid(
+      trackingArgument,
+      'the offset is stored under the consumer tag, so the client must choose the tag instead of using a server-generated tag',
+    );
   return { start, filter, name: isTracked ? tag : null };
 }
 

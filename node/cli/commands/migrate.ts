@@ -269,7 +269,9 @@ class Migration {
     }
     // Clients that make and delete empty queues must not hold up the end.
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
-    return missed.map((queue) => `${labelOf(queue)}: may still have messages: the source broker has just stopped listing this queue`);
+    return missed.map(
+      (queue) => `${labelOf(queue)}: may still have messages: the source broker has just stopped listing this queue`,
+    );
   }
 
   /** Returns a line for each queue that had messages to move: it is not known to be empty before its next count. */

@@ -18,7 +18,9 @@ async function show(call: Call): Promise<number> {
       `the redrive of queue '${words[0]}' is ${state}: ${moved} of ${countOf(total, 'message')} moved${late}`,
     );
   if (!isJson && state === 'failed')
-    printer.line('a dead letter has no queue to be sent to. Declare the queue that the message came from, or choose another queue with --to');
+    printer.line(
+      'a dead letter has no queue to be sent to. Declare the queue that the message came from, or choose another queue with --to',
+    );
   return state === 'failed' ? 1 : 0;
 }
 

@@ -50,8 +50,11 @@ export const endFlags: Flags = {
     about: 'skips definitions that Warren does not support, and accepts definitions that differ between the brokers',
   },
   'leave-streams': { about: 'lets the migration finish although stream records remain on the source broker' },
-  'leave-retained': { about: 'lets the migration finish although some retained MQTT messages may not have been copied' },
+  'leave-retained': {
+    about: 'lets the migration finish although some retained MQTT messages may not have been copied',
+  },
   'ignore-delivery-limits': {
-    about: 'also migrates queues with a low delivery limit. If this command fails, the source broker may drop messages that reach the limit',
+    about:
+      'also migrates queues with a low delivery limit. If this command fails, the source broker may drop messages that reach the limit',
   },
 };

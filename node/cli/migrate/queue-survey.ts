@@ -163,7 +163,9 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
     else {
       const held = messages - ((moves.movedAt.get(label) ?? Number.NEGATIVE_INFINITY) > staleSince ? listedReady : 0);
       if (held > 0)
-        survey.pending.push(`${label}: ${countOf(held, 'message')}: cannot be moved yet (unacknowledged, delayed or unavailable)`);
+        survey.pending.push(
+          `${label}: ${countOf(held, 'message')}: cannot be moved yet (unacknowledged, delayed or unavailable)`,
+        );
       else if (count.consumers === 0) survey.idle.push(queue);
     }
   }

@@ -237,7 +237,8 @@ export class Channel implements ChannelEvents, ChannelCore {
     this.#pending.push(pending);
     this.#isBlocked = true;
     return (outcome) => {
-      if (pending.outcome !== null) throw new Error('internal error: the broker answered twice for the same AMQP method');
+      if (pending.outcome !== null)
+        throw new Error('internal error: the broker answered twice for the same AMQP method');
       pending.outcome = outcome;
       if (!outcome.ok) this.#isDeclaring = false;
       if (this.#pending[0] === pending) this.#answer();

@@ -51,7 +51,9 @@ export class Confirms {
   /** Confirms or refuses the tags [first, last]. Each tag is settled once. */
   settle(first: number, last: number, ok: boolean): void {
     if (!(first >= this.#open && first <= last && last <= this.#last))
-      throw new Error(`internal error: confirm [${first}, ${last}] is not within the unconfirmed tags [${this.#open}, ${this.#last}]`);
+      throw new Error(
+        `internal error: confirm [${first}, ${last}] is not within the unconfirmed tags [${this.#open}, ${this.#last}]`,
+      );
     if (!ok) this.#refused.push(first, last);
     if (first > this.#open) {
       this.#mark(first, last, ok ? isAcked : isTold);

@@ -228,7 +228,8 @@ export class Content implements PublishRequest {
     if (this.#bytesReceived === this.heldBytes || this.#expecting !== Expecting.body) return;
     const kept = this.#pieces.slice(0, this.#keptPieces);
     for (let i = this.#keptPieces; i < this.#pieces.length; i++) this.#copy(this.#pieces[i]!, kept);
-    if (this.heldBytes !== this.#bytesReceived) throw new Error('internal error: the buffered parts of a message body do not add up to the bytes received');
+    if (this.heldBytes !== this.#bytesReceived)
+      throw new Error('internal error: the buffered parts of a message body do not add up to the bytes received');
     this.#pieces = kept;
     this.#keptPieces = kept.length;
     this.body = kept;

@@ -119,7 +119,8 @@ export class Publishing {
 
   confirmed(first: number, last: number, ok: boolean): void {
     if (!this.#channel.isOpen) return;
-    if (this.#confirms === null) throw new Error('internal error: a publish was confirmed on a channel that is not in confirm mode');
+    if (this.#confirms === null)
+      throw new Error('internal error: a publish was confirmed on a channel that is not in confirm mode');
     this.#confirms.settle(first, last, ok);
     if (this.#confirmsAnnounced) return;
     this.#confirmsAnnounced = true;

@@ -97,7 +97,13 @@ export class Management {
   /** Returns the answer to a GET request of this user, as JSON. `path`: with /api/. Rejects only with errors of Warren itself. */
   async read(principal: Principal, path: string, query: URLSearchParams, bytesMax: number): Promise<LiveAnswer> {
     const { turns } = this.#context;
-    const nothing = () => Promise.reject(new BrokerError('precondition-failed', 'internal error: a live update for the web UI cannot have a request body'));
+    const nothing = () =>
+      Promise.reject(
+        new BrokerError(
+          'precondition-failed',
+          'internal error: a live update for the web UI cannot have a request body',
+        ),
+      );
     const header = () => undefined;
     const request = {
       query,

@@ -29,7 +29,10 @@ export function selectorIn(
   if (exchanges.some(({ exchange }) => exchange !== subscribersExchange))
     throw unavailable('selector', ' for this destination: selectors work only on queues and /topic/ destinations');
   if (exchanges.length > 0 && headers.get('x-queue-name'))
-    throw unavailable('selector', " with 'x-queue-name': the subscribers share that queue, so they cannot have their own selectors");
+    throw unavailable(
+      'selector',
+      " with 'x-queue-name': the subscribers share that queue, so they cannot have their own selectors",
+    );
   const selector = text.startsWith(convertingPrefix) ? text : convertingPrefix + text;
   const compiled = jmsSelector(selector, limits);
   if (typeof compiled === 'string') throw invalid('selector', text, compiled);

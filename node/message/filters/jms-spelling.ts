@@ -69,6 +69,7 @@ function readInteger(text: string): Meaning<JmsValue> | string {
   }
   const rounded = Number(digits);
   if (!isLong && rounded < 2 ** 31) return literal(int(rounded));
-  if (rounded > 2 ** 63 || BigInt(digits) > 2n ** 63n) return 'use an integer in the range of a long, or add .0 to make it a double';
+  if (rounded > 2 ** 63 || BigInt(digits) > 2n ** 63n)
+    return 'use an integer in the range of a long, or add .0 to make it a double';
   return literal(BigInt(digits));
 }

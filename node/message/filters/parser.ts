@@ -50,7 +50,8 @@ const units = {
   operators: 'arithmetic operators; use fewer',
   fields: 'field references; combine comparisons with IN',
   pairs: 'comparisons of two properties with = or <>; use fewer',
-  searches: "searches in LIKE patterns; use fewer or shorter patterns (every 32 bytes between a pattern's first and last % count as one search)",
+  searches:
+    "searches in LIKE patterns; use fewer or shorter patterns (every 32 bytes between a pattern's first and last % count as one search)",
 } as const;
 
 /** The problem of an operand that does not have this type. A field may have any type. */

@@ -44,7 +44,7 @@ export function renderMetrics(
   if (clients !== null)
     out.counter(
       'warren_broadcasts_dropped_total',
-      'Messages dropped because a subscriber without a queue, such as a clean MQTT session, was too slow. The subscriber is also disconnected, unless the message was transient (QoS 0).',
+      'Messages dropped because a subscriber was too slow and had no queue to buffer them, as with a clean MQTT session. Warren also disconnects the subscriber, unless the message was transient (QoS 0).',
       [[{}, clients.tallies.broadcastsDropped]],
     );
   if (measures.statistics) {
@@ -74,20 +74,24 @@ function writeFindings(out: Exposition, statistics: NodeStatistics): void {
 function writeLags(out: Exposition, { groups }: NodeStatistics): void {
   out.gauge(
     'warren_consumer_group_lag',
-    'Records in a partition that a consumer group or named reader has not read yet. Reported by the node that coordinates the group.',
+    'Lag: the records in a partition that a consumer group or a named stream consumer has not read yet. Reported by the node that coordinates the group.',
     groups.series().map(({ lag, ...labels }): Sample => [labels, lag]),
   );
 }
 
 function writeTransactions(out: Exposition, statistics: NodeStatistics): void {
   const { open, ending, oldestSeconds } = statistics.transactions();
-  out.gauge('warren_kafka_transactions', 'Transactions that this node coordinates, by state: open or ending.', [
-    [{ state: 'open' }, open],
-    [{ state: 'ending' }, ending],
-  ]);
+  out.gauge(
+    'warren_kafka_transactions',
+    'Kafka transactions that this node coordinates, by state: open, or ending (being committed or aborted).',
+    [
+      [{ state: 'open' }, open],
+      [{ state: 'ending' }, ending],
+    ],
+  );
   out.gauge(
     'warren_kafka_transaction_oldest_seconds',
-    'Age of the oldest open or ending transaction that this node coordinates; 0 if there is none.',
+    'Age of the oldest unfinished Kafka transaction that this node coordinates; 0 if there is none.',
     [[{}, oldestSeconds]],
   );
 }
@@ -143,10 +147,14 @@ function writePushes(out: Exposition, bridges: readonly BridgeStatus[]): void {
     'Always 1, for each push that this node runs. The state label is starting, running, paused, down or blocked.',
     states,
   );
-  out.counter('warren_push_delivered_total', 'Messages that the target of a push has accepted.', each('delivered'));
+  out.counter(
+    'warren_push_delivered_total',
+    'Messages that a push has delivered successfully to its HTTP endpoint.',
+    each('delivered'),
+  );
   out.counter(
     'warren_push_failed_total',
-    'Failed delivery attempts of a push. Attempts made while the target is down are not counted.',
+    'Failed delivery attempts of a push. Attempts made while the HTTP endpoint is down are not counted.',
     each('failed'),
   );
   out.counter(
@@ -171,7 +179,7 @@ function writeProcess(out: Exposition, { version, nodeVersion, ...process }: Pro
   ]);
   out.gauge(
     'warren_memory_bytes',
-    'Memory used by the process, by kind. The kind external is for buffers outside the JavaScript heap.',
+    'Memory used by the process, by kind. The kind "external" covers buffers outside the JavaScript heap.',
     [
       [{ kind: 'resident' }, memory.rss],
       [{ kind: 'heap_used' }, memory.heapUsed],
@@ -218,7 +226,7 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
   ]);
   out.gauge(
     'warren_incarnation',
-    'Incarnation number of this node. The number increases each time the node starts or the cluster fences the node.',
+    'A number that identifies the current run of this node. The number increases each time the node starts, and each time the cluster declares the node dead (fences it).',
     [[{}, incarnation]],
   );
   out.gauge('warren_ready', '1 if this node is ready to serve clients.', [[{}, flag(status.ready)]]);
@@ -251,7 +259,7 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
   );
   out.gauge(
     'warren_disk_room',
-    '1 for the current state of the data disk: ok, low (publishers are blocked) or full (no messages can be stored).',
+    'State of the data disk. The series for the current state has the value 1. The states are ok, low (publishers are blocked) or full (no messages can be stored).',
     ['ok', 'low', 'full'].map((state) => [{ state }, flag(disk.room === state)]),
   );
   if (disk.free !== null)
@@ -261,36 +269,52 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
 }
 
 function writeLog(out: Exposition, { status: { log }, writeTimes, confirmTimes, unapplied }: ClusterPart): void {
-  out.gauge('warren_log_files', 'Number of log files.', [[{}, log.files]]);
-  out.gauge('warren_log_bytes', 'Size of the log on disk.', [[{}, log.bytes]]);
-  out.gauge('warren_log_bound_bytes', 'Target maximum size of the log. Compaction keeps the log below this size.', [
-    [{}, log.boundBytes],
-  ]);
-  out.gauge('warren_log_live_bytes', 'Live data in the compacted part of the log.', [[{}, log.liveBytes]]);
-  out.gauge('warren_log_cached_bytes', 'Size of the log entries cached in memory.', [[{}, log.cachedBytes]]);
-  out.gauge('warren_log_set_aside_files', 'Damaged log files that were set aside. Inspect and delete them.', [
-    [{}, log.setAside.length],
-  ]);
-  out.counter('warren_log_appended_bytes_total', 'Bytes appended to the log.', [[{}, log.appendedBytes]]);
-  out.counter('warren_log_rewritten_bytes_total', 'Bytes rewritten by compaction of the log.', [
+  out.gauge('warren_log_files', 'Number of files in the Raft log of this node.', [[{}, log.files]]);
+  out.gauge('warren_log_bytes', 'Size of the Raft log on disk.', [[{}, log.bytes]]);
+  out.gauge(
+    'warren_log_bound_bytes',
+    'Target maximum size of the Raft log. Compaction keeps the log below this size.',
+    [[{}, log.boundBytes]],
+  );
+  out.gauge(
+    'warren_log_live_bytes',
+    'Size of the data that is still needed in the older part of the Raft log. Compaction cannot free this space.',
+    [[{}, log.liveBytes]],
+  );
+  out.gauge('warren_log_cached_bytes', 'Size of the Raft log entries cached in memory.', [[{}, log.cachedBytes]]);
+  out.gauge(
+    'warren_log_set_aside_files',
+    'Damaged Raft log files that the node no longer uses but has kept on disk. You can inspect and delete these files.',
+    [[{}, log.setAside.length]],
+  );
+  out.counter('warren_log_appended_bytes_total', 'Bytes appended to the Raft log.', [[{}, log.appendedBytes]]);
+  out.counter('warren_log_rewritten_bytes_total', 'Bytes rewritten by compaction of the Raft log.', [
     [{}, log.rewrittenBytes],
   ]);
-  out.counter('warren_log_scrubbed_bytes_total', 'Bytes of the log that were reread to check for corruption.', [
+  out.counter('warren_log_scrubbed_bytes_total', 'Bytes of the Raft log that were reread to check for corruption.', [
     [{}, log.scrubbedBytes],
   ]);
-  out.counter('warren_log_syncs_total', 'Syncs of the log to disk.', [[{}, log.syncs]]);
-  out.durations('warren_log_write_seconds', 'Duration of a log write, including the sync to disk.', writeTimes);
+  out.counter('warren_log_syncs_total', 'Number of times that the Raft log was synced to disk.', [[{}, log.syncs]]);
+  out.durations(
+    'warren_log_write_seconds',
+    'Duration of a write to the Raft log, including the sync to disk.',
+    writeTimes,
+  );
   out.durations(
     'warren_confirm_seconds',
     'Time from a publish to its confirm, measured for the first publish of each batch.',
     confirmTimes,
   );
-  out.gauge('warren_unapplied_bytes', 'Total size of the pending requests from clients of this node.', [
-    [{}, unapplied.bytes],
-  ]);
-  out.gauge('warren_unapplied_oldest_seconds', 'Age of the oldest pending request from a client of this node.', [
-    [{}, unapplied.milliseconds / 1000],
-  ]);
+  out.gauge(
+    'warren_unapplied_bytes',
+    'Total size of the client requests that this node has received and the cluster has not applied yet.',
+    [[{}, unapplied.bytes]],
+  );
+  out.gauge(
+    'warren_unapplied_oldest_seconds',
+    'Age of the oldest client request that this node has received and the cluster has not applied yet.',
+    [[{}, unapplied.milliseconds / 1000]],
+  );
 }
 
 function writeGroups(out: Exposition, { status: { node, groups } }: ClusterPart): void {
@@ -336,7 +360,7 @@ function writeGroups(out: Exposition, { status: { node, groups } }: ClusterPart)
   );
   out.gauge(
     'warren_group_lag_entries',
-    'Log entries by which the replica on the peer is behind the leader. Reported only by the leader of the Raft group.',
+    'Replication lag of the follower on the peer node, in Raft log entries. Reported only by the leader of the Raft group.',
     groups.flatMap((group) =>
       group.lag
         .filter((replica) => replica.node !== node)
@@ -355,7 +379,7 @@ function writeQueues(out: Exposition, { queues }: ClusterPart): void {
     );
   each(
     'warren_queues',
-    'Queues in the Raft group. The group named volatile contains the exclusive and non-durable queues of this node.',
+    'Queues in the Raft group. The group named "volatile" contains the exclusive and non-durable queues of this node.',
     (row) => row.queues,
   );
   each('warren_messages_ready', 'Messages ready for delivery in the queues of the Raft group.', ({ ready }) => ready);
@@ -422,7 +446,7 @@ function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>
   counter('warren_connections_opened_total', 'Client connections that logged in.', counters.connectionsOpened);
   counter(
     'warren_connections_refused_total',
-    'Client connections rejected because the node had reached its limit or was stopping.',
+    'Client connections rejected because the node had reached its connection limit or was stopping.',
     counters.connectionsRefused,
   );
   counter(

@@ -91,7 +91,7 @@ const readerFamilies: Readonly<Record<string, readonly Series<StreamLag & { read
     [
       'stream_consumer_max_offset_lag',
       'gauge',
-      'Records that the slowest reader of the stream on this node has not acknowledged.',
+      'Largest lag among the consumers of the stream on this node: the number of records that the slowest consumer has not acknowledged.',
       ({ behind }) => behind,
     ],
   ],

@@ -102,8 +102,12 @@ function writeNode(out: Exposition, uptimeSeconds: number, { resources }: NodeSt
     '1 if free disk space is below the limit, so publishers are blocked.',
     resources.disk_free_alarm ? 1 : 0,
   );
-  gauge('alarms_memory_used_watermark', 'Always 0: Warren has no memory alarm.', 0);
-  gauge('alarms_file_descriptor_limit', 'Always 0: the node limits connections before files and sockets run out.', 0);
+  gauge('alarms_memory_used_watermark', 'Always 0, because Warren has no memory alarm.', 0);
+  gauge(
+    'alarms_file_descriptor_limit',
+    'Always 0, because Warren has no file descriptor alarm. The node limits connections before file descriptors run out.',
+    0,
+  );
 }
 
 function writeObjects(out: Exposition, clients: ClientPart, { depths }: NodeStatistics): void {
@@ -177,7 +181,7 @@ function writeProtocols(out: Exposition, statistics: NodeStatistics): void {
   const counter = (name: string, help: string, samples: readonly Sample[]) =>
     out.counter(`rabbitmq_global_messages_${name}_total`, help, samples);
   const [publishers, consumers] = [each((one) => one.publishers), each((one) => statistics.consumersOf(one))];
-  out.gauge('rabbitmq_global_publishers', 'Channels that have published.', publishers);
+  out.gauge('rabbitmq_global_publishers', 'Channels that have published at least one message.', publishers);
   out.gauge('rabbitmq_global_consumers', 'Consumers connected to this node.', consumers);
   for (const [name, help, value] of publishCounters) counter(name, help, each(value));
   for (const [name, help, counts] of deliveryCounters) {
@@ -201,7 +205,7 @@ const publishCounters: readonly (readonly [name: string, help: string, value: (t
 ];
 
 const deliveryCounters: readonly (readonly [name: string, help: string, counts: readonly QueueCount[]])[] = [
-  ['delivered', 'Messages delivered to clients, by consumers and basic.get.', deliveryNames],
+  ['delivered', 'Messages delivered to consumers or fetched with basic.get.', deliveryNames],
   ['delivered_consume_manual_ack', 'Messages delivered to consumers in manual acknowledgement mode.', ['deliver']],
   [
     'delivered_consume_auto_ack',
@@ -262,8 +266,8 @@ function writeChannels(
     'Acknowledgements in transactions that are not yet committed.',
     held.heldSettlements,
   );
-  gauge('consumer_prefetch', 'Prefetch limits per consumer, summed over all channels.', held.prefetch);
-  gauge('channel_prefetch', 'Prefetch limits per channel, summed over all channels.', held.channelPrefetch);
+  gauge('consumer_prefetch', 'Sum of the per-consumer prefetch limits of all channels.', held.prefetch);
+  gauge('channel_prefetch', 'Sum of the channel-wide (global) prefetch limits of all channels.', held.channelPrefetch);
 }
 
 const channelCounters: readonly (readonly [name: string, help: string, sum: SumName])[] = [

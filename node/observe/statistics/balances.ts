@@ -65,7 +65,7 @@ const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonl
     hint: 'raise the length limit, set overflow to reject-publish, or configure a dead-letter exchange with a queue bound to it',
   },
   rejected: {
-    cause: 'rejected by a consumer, a shovel or the delivery limit',
+    cause: 'rejected by a consumer or a shovel, or dropped at the delivery limit',
     hint: 'to keep rejected messages, configure a dead-letter exchange with a queue bound to it. If a shovel rejected them, bind a queue to its destination exchange',
   },
   deleted_with_queue: {
@@ -98,7 +98,7 @@ const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
   kind: 'losses-not-listed',
   object: { kind: 'cluster', name: 'queues' },
   since: firstAt,
-  text: 'Additional queues destroyed unconsumed messages but are not listed here',
+  text: 'More queues have discarded unconsumed messages than can be listed here',
   cause: `each process lists only the ${lossesListedMax} queues with the most recent losses`,
   hint: 'use the metric family queue_balance_metrics to find the other queues',
 });
@@ -107,7 +107,7 @@ function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Meta
   if (reason === 'deleted_with_queue' && clientIdOf(name) !== null)
     return 'an MQTT session is deleted when it expires or when its client connects with a clean start. Connect without a clean start, or raise the session expiry';
   if (reason === 'dropped_at_limit' && metadata.effectiveArguments(uid)?.['x-overflow'] === 'reject-publish')
-    return 'raise the length limit or add consumers. To make dead letters wait until this queue has space, set the dead-letter strategy of their source queues to at-least-once';
+    return 'raise the length limit or add consumers. If the dropped messages were dead letters, set the dead-letter strategy of their source queues to at-least-once. Dead letters then wait until this queue has space';
   return lossTexts[reason]!.hint;
 }
 

@@ -107,7 +107,7 @@ export const findingOfLeftover = ({ vhost, name }: QueueRecord, { ready, waitsSi
   since: waitsSince,
   text: `Queue ${name} still has ${count(ready, 'message')} left over from a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
   cause:
-    'the shovel or push that owned this queue was deleted, or its source was changed, before it had forwarded the messages',
+    'this queue buffered messages for a shovel or push. That shovel or push was deleted or given a different source before all messages were forwarded',
   hint: 'move or purge the messages. Warren then deletes the empty queue',
 });
 
@@ -117,14 +117,14 @@ export const findingOfNoUpstream = ({ vhost, name }: Pick<PolicyRecord, 'vhost' 
   object: { kind: 'policy', name, vhost },
   text: `Policy ${name} enables federation but matches no upstream`,
   cause: 'the policy does not refer to any upstream that exists in its virtual host',
-  hint: 'add the upstream, or correct the policy or its upstream set',
+  hint: 'add the upstream, or correct the policy or the upstream set that the policy refers to',
 });
 
 export const findingOfMissingSubscriber = (vhost: string, topic: string, queue: string): Condition => ({
   severity: 'warning',
   kind: 'sns-queue-missing',
   object: { kind: 'queue', name: queue, vhost },
-  text: `Queue ${queue} is subscribed to the SNS topic ${topic}, but does not exist`,
+  text: `Queue ${queue} is subscribed to the SNS topic ${topic}, but the queue does not exist`,
   cause:
     "the queue was deleted. Messages for this queue are sent to the subscription's dead-letter queue, or dropped if the subscription has none",
   hint: 'create the queue again, or unsubscribe it',
@@ -135,7 +135,7 @@ export const findingOfLinks = (clusterName: string, linksMax: number): Condition
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
   text: `Policies require more than ${count(linksMax, 'federation link')}: links above this limit are not running`,
-  cause: `each federated queue or exchange needs one link per upstream. This finding also appears if a virtual host uses more than ${searchesMax} upstream sets and patterns`,
+  cause: `each federated queue or exchange needs one link per upstream. This finding also appears if the policies of one virtual host use more than ${searchesMax} different upstream sets and upstream patterns in total`,
   hint: 'narrow the policy patterns, or raise bridges.links.max on every node',
 });
 

@@ -76,7 +76,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
   const isUp = (number: number) => !down.some(({ node }) => node === number);
   const members = membersByNode(nodes);
   const nodesDown = [...members].filter(([, all]) => all.every(({ up }) => !up));
-  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, use cluster.rescue to recover the data on the remaining nodes`}`;
+  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, start a remaining node with the setting cluster.rescue to recover the data on that node`}`;
   const hasMajority = isFresh || down.length === 0;
   if (!hasMajority)
     found.push({
@@ -85,7 +85,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: cluster,
       text: 'The cluster has lost its quorum: declarations fail and publishing is blocked',
       cause: `${causeOfLoss(down.length, nodesDown.length, members.size)} cannot be reached from ${name}`,
-      hint: `if the log of ${name} says that its data directory is an old copy, replace ${name} with a new node. Otherwise, ${network}`,
+      hint: `if ${name} logs "its data directory is an old copy", replace ${name} with a new node. Otherwise, ${network}`,
     });
   const stuck = placements.filter(({ voters }) => voters.filter(isUp).length * 2 <= voters.length);
   if (stuck.length > 0)
@@ -130,7 +130,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: { kind: 'node', name: missing },
       text: `Node ${missing} cannot be reached`,
       cause: 'the Warren process has exited, the machine is down, or the network connection has failed',
-      hint: `start ${missing} if it is not running. Until it is back, one replica is missing from ${count(held, 'shard')}. If the node is permanently lost, or its log says that its data directory is an old copy, replace it with a new node`,
+      hint: `start ${missing} if it is not running. Until the node is back, one replica is missing from ${count(held, 'shard')}. If the node is permanently lost, replace it with a new node. Also replace the node if it logs "its data directory is an old copy"`,
     });
   }
   return found;
@@ -177,7 +177,7 @@ function surplusConditions({ clusterName, placements, replication }: ClusterStat
       object: { kind: 'cluster', name: clusterName },
       text: `Messages in ${count(larger.length, 'shard')} still have more copies than the replication factor of ${replication}`,
       cause:
-        'the replication factor was lowered. A shard removes its extra replicas only when the remaining replicas are reachable and complete',
+        'the replication factor was lowered. A shard removes its extra replicas only when the remaining replicas are reachable and have all the data',
       hint: 'keep all nodes running until the extra replicas have been removed. `warren cluster replication` shows the progress',
     },
   ];
@@ -275,7 +275,7 @@ function obstacleTo(
   const progress =
     'keep all nodes running until the replicas have been moved. `warren cluster status` shows the progress';
   if (isMetadata && 2 * others.length > members.length)
-    return { cause: 'a majority of the nodes that vote on metadata changes are in this zone', hint: progress };
+    return { cause: 'this zone contains a majority of the nodes that replicate the cluster metadata', hint: progress };
   if (isMetadata)
     return {
       cause: `this zone contains ${members.length - others.length} of the ${members.length} nodes`,
@@ -395,7 +395,7 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         cause: halted,
         hint:
           waitsFor === null
-            ? `run \`warren rebuild ${name}\` for node ${self}`
+            ? `run \`warren rebuild ${name}\` with --http set to the HTTP address of node ${self}`
             : `the rebuild will start automatically, but ${waitsFor}`,
       });
     else if (repairing)

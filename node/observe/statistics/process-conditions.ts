@@ -25,9 +25,9 @@ function tooMany({ node, others }: OwnProcesses): Condition[] {
           severity: 'warning',
           kind: 'process-surplus',
           object: { kind: 'node', name: node },
-          text: `Node ${node} is running more processes than node.processes specifies: ${name} cannot leave the cluster`,
+          text: `Node ${node} is running more processes than node.processes specifies, because the extra process ${name} cannot leave the cluster`,
           cause: state.cannotLeave,
-          hint: `process ${name} keeps working and automatically tries again to leave`,
+          hint: `process ${name} continues to run normally, and Warren automatically retries removing it from the cluster`,
         },
   );
 }

@@ -25,7 +25,7 @@ export function restoreConditions(
       object: { kind: 'cluster', name: clusterName },
       text: `A restore has not finished: ${effects.filter(Boolean).join('; ')}`,
       cause: '`warren restore` is still running or was interrupted',
-      hint: `if the restore was interrupted, run the same command again. To abandon the restore, delete the unfinished queues and streams${isFull ? `, and the global parameter ${runningRestoreParameter}` : ''}`,
+      hint: `if the restore was interrupted, run the same command again. To abandon the restore, delete the unfinished queues and streams${isFull ? `, and delete the global parameter ${runningRestoreParameter}` : ''}`,
     },
   ];
 }

@@ -57,7 +57,7 @@ export class Returning {
           object: { kind: 'queue', name, vhost },
           since,
           text: `Queue ${name} is in a redelivery loop: it redelivers ${count(rounded(redelivered), 'message')} per second`,
-          cause: `consumers requeue the messages or disconnect before acknowledging them. They acknowledge ${taken === 0 ? 'no messages' : `${count(rounded(taken), 'message')} per second`}. A nack with requeue does not count toward the delivery limit`,
+          cause: `consumers requeue the messages or disconnect before acknowledging them. The consumers acknowledge ${taken === 0 ? 'no messages' : `${count(rounded(taken), 'message')} per second`}. A nack with requeue does not count toward the delivery limit`,
           hint: 'if a consumer cannot process a message, reject the message without requeue so that it is dead-lettered. Alternatively, delay retries with a policy that sets delayed-retry-type=all and delayed-retry-min=1000',
         },
       ];

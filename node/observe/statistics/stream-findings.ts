@@ -31,7 +31,7 @@ export function findingOfProducers(stream: QueueRecord | undefined): Condition |
     object: { kind: 'queue', name, vhost },
     text: `New idempotent Kafka producers are blocked: stream ${name} cannot track any more producers`,
     cause:
-      'too many producers have written to this stream and the other streams in its Raft group in the last 15 minutes',
+      'too many producers have written to this stream in the last 15 minutes, and the spare producer slots that all streams in its shard share are also in use',
     hint: 'reuse producers instead of creating a producer for each record, or set enable.idempotence=false in the clients',
   };
 }
@@ -70,7 +70,7 @@ export function findingsOfGaps(
         kind: 'stream-records-missing',
         object,
         text: `Node ${self} is missing the records at offsets ${listOf(missing)} of stream ${name}`,
-        cause: `the records may exist on ${others.join(', ')}, but cannot be fetched from there at the moment`,
+        cause: `the records may exist on ${others.join(', ')}, but this node cannot fetch them at the moment`,
         hint: `start ${others.join(', ')}. If the disk of a node is permanently lost, replace that node. Readers are then notified of any lost records`,
       });
     }

@@ -51,7 +51,7 @@ const notListed: Condition = {
   kind: 'topics-not-listed',
   object: { kind: 'cluster', name: 'topics' },
   text: `More than ${listedMax} topics have findings`,
-  cause: `only the first ${listedMax} are topics are listed. The other topics appear as you resolve these findings`,
+  cause: `only the first ${listedMax} topics are listed. The other topics appear as you resolve these findings`,
   hint: 'run "warren topics" to see the retention of all topics',
 };
 
@@ -84,7 +84,7 @@ function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
       : `the stream for this partition was deleted or never created. The next existing stream is ${partitions[missing]!.stream.name}`,
     hint: isUnbound
       ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
-      : `set the partition count of the topic to ${last + 1}, which creates the missing partitions without records, or delete the topic`,
+      : `set the partition count of the topic to ${last + 1} to create the missing partitions as empty partitions. Alternatively, delete the topic`,
   };
 }
 
@@ -94,8 +94,8 @@ const driftOf = (topic: TopicState): Condition => ({
   object: objectOf(topic),
   text: `Topic ${topic.name} may remove records earlier than its retention settings specify`,
   cause:
-    'release 0.2 allowed the retention limits of the partition streams to differ from the topic settings, and the upgrade is not finished',
-  hint: 'set the retention of the topic with "warren topics change", even if the value stays the same. Alternatively, finish the upgrade, which applies the longer of the two limits',
+    'each partition is stored in a stream, and release 0.2 allowed these streams to have different retention limits than the topic. The upgrade from that release is not finished',
+  hint: 'set the retention of the topic with "warren topics change", even if the value stays the same. Alternatively, finish the upgrade, which compares the topic settings with the stream limits and applies the longer retention',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
@@ -106,7 +106,7 @@ function adjustmentOf(topic: TopicState): Condition | null {
     severity: 'warning',
     kind: 'topic-settings-reconciled',
     object: objectOf(topic),
-    text: `Topic ${name} had retention settings that differed from the limits of its streams, and now uses the longer limits`,
+    text: `Topic ${name} and the streams that store its partitions had different retention limits: the longer limits now apply`,
     cause: changed === '' ? 'the upgrade applied the topic settings to the streams' : `the upgrade set ${changed}`,
     hint: 'check the retention of the topic. To clear this finding, set any topic setting with "warren topics change", even to its current value',
   };

@@ -451,7 +451,11 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   /** Answers once the client's messages are back in their queues and its exclusive queues are deleted, because it may check that next. */
   #closedByClient(isOrderly: boolean): void {
     if (this.#broker!.isStoppedByAlarm)
-      return this.fail(limitExceeded('the client closed the connection while a disk alarm was blocking its messages, so the blocked messages were dropped'));
+      return this.fail(
+        limitExceeded(
+          'the client closed the connection while a disk alarm was blocking its messages, so the blocked messages were dropped',
+        ),
+      );
     this.#owesClose = true;
     this.#setStage('closing');
     this.#leave(() => this.answerClose(), isOrderly);

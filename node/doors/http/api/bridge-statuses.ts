@@ -122,7 +122,9 @@ function findStanding(
   const silence = missing.find(({ node }) => node === leader)?.reason;
   const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =
-    leader === 0 ? 'waiting for its queue to have a leader' : `node ${nameOf(leader)} should be running it, but ${fault}`;
+    leader === 0
+      ? 'waiting for its queue to have a leader'
+      : `node ${nameOf(leader)} should be running it, but ${fault}`;
   return { state: 'unknown', reason, hint };
 }
 

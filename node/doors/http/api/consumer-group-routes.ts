@@ -128,7 +128,10 @@ async function ofRedis({ admin, options }: Context, vhost: string, name: string)
 }
 
 const noAnswer = (name: string) =>
-  new BrokerError('unavailable', `cannot look up consumer group '${name}': a node that may be its coordinator is not responding`);
+  new BrokerError(
+    'unavailable',
+    `cannot look up consumer group '${name}': a node that may be its coordinator is not responding`,
+  );
 const hasPending = (name: string) =>
   new BrokerError(
     'precondition-failed',

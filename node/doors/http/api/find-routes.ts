@@ -187,7 +187,8 @@ async function replay(
   const outcomes = await context.admin.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
   const reasons = {
     'not ready': 'a consumer has the message, or it is no longer in the queue',
-    'no target': 'the message was not dead-lettered from another queue, or its source queue was deleted: specify a destination queue',
+    'no target':
+      'the message was not dead-lettered from another queue, or its source queue was deleted: specify a destination queue',
     'not taken':
       'the queue did not release the message. Either a consumer has the message or another message of the same ordered group, or the message is behind too many other delayed messages',
   };

@@ -25,7 +25,8 @@ export const vhostBody = f.object({
   default_queue_type: f.unchecked({ type: 'string' }),
   metadata: f.unchecked({
     type: 'object',
-    description: 'An object that can contain `description`, `tags` and `default_queue_type`, instead of setting these fields at the top level.',
+    description:
+      'An object that can contain `description`, `tags` and `default_queue_type`, instead of setting these fields at the top level.',
   }),
   // RabbitMQ takes these too.
   defaultqueuetype: f.unchecked({ type: 'string', deprecated: true }),

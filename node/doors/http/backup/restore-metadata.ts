@@ -149,7 +149,10 @@ class Restorer {
       const { code } = await this.#target.restoring.change({ kind: 'restoreVhost', name: row.name, uid });
       // The command has checked that no other virtual host has the uid. A deleted one keeps it until it is empty.
       if (code === ResultCode.inUse)
-        throw new BrokerError('unavailable', `vhost '${row.name}' cannot be restored yet: its account ID is in use until the queues of a deleted vhost are removed`);
+        throw new BrokerError(
+          'unavailable',
+          `vhost '${row.name}' cannot be restored yet: its account ID is in use until the queues of a deleted vhost are removed`,
+        );
     }
     await this.#set({ ...row, kind: 'setVhost' }, present);
   }

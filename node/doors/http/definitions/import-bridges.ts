@@ -112,7 +112,8 @@ export class BridgePlan {
     const { bridges } = this.#context;
     const warn = (text: string) => void this.#warnings.push(`${bridge.component} '${bridge.name}' ${text}`);
     const user = bridge.needsUser ? await this.#chooseUser(bridge) : bridge.wanted.user;
-    if (user === undefined) return warn(`was skipped: the cluster has no user that the ${bridge.component} could run as`);
+    if (user === undefined)
+      return warn(`was skipped: the cluster has no user that the ${bridge.component} could run as`);
     if (user !== bridge.wanted.user) warn(`does not specify a user, so it runs as '${user}'`);
     const wanted = { ...bridge.wanted, user };
     await bridges.store(by, bridge, wanted);

@@ -66,7 +66,9 @@ export class MqttPlan {
         `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. A second binding with that prefix was added for each of these bindings of amq.topic: ${named(this.#sparkplug)}`,
       );
     const bindings =
-      this.#ambiguous.length > 0 ? `. Also write each dot as / in these bindings of amq.topic: ${named(this.#ambiguous)}` : '';
+      this.#ambiguous.length > 0
+        ? `. Also write each dot as / in these bindings of amq.topic: ${named(this.#ambiguous)}`
+        : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
         `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write each dot as [./] in topic permissions, and as / in the routing keys that AMQP publishers use${bindings}`,

@@ -124,7 +124,9 @@ export class TopicPlan {
       uid !== undefined &&
       this.#metadata.topics.partitionOf(uid) === undefined
     )
-      throw new Unsupported(`this binding makes '${stream}' a partition of topic '${topic}', but that topic cannot be imported`);
+      throw new Unsupported(
+        `this binding makes '${stream}' a partition of topic '${topic}', but that topic cannot be imported`,
+      );
   }
 
   /** Returns the names of the settings that no topic takes. */

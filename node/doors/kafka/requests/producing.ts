@@ -96,11 +96,14 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
     errorMessage:
       'too many idempotent producers have written in the last 15 minutes: reuse producers instead of creating new ones',
   },
-  'no-room': { errorCode: ErrorCode.notEnoughReplicas, errorMessage: 'the batch was not stored, because a disk in the cluster is nearly full' },
+  'no-room': {
+    errorCode: ErrorCode.notEnoughReplicas,
+    errorMessage: 'the batch was not stored, because a disk in the cluster is nearly full',
+  },
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
     errorMessage:
-      "the rate limit of the user or virtual host is already delaying too many batches from closed connections: produce more slowly",
+      'the rate limit of the user or virtual host is already delaying too many batches from closed connections: produce more slowly',
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,

@@ -165,7 +165,8 @@ export async function gather(
   const writePiece = async () => {
     const { value: piece } = await pieces.next();
     left -= piece?.entries.length ?? 0;
-    if (piece?.left !== left) throw new Refusal('ERR the requested stream entries were deleted before the reply could be sent');
+    if (piece?.left !== left)
+      throw new Refusal('ERR the requested stream entries were deleted before the reply could be sent');
     client.writeEntries(encode(piece));
   };
   const write = async () => {

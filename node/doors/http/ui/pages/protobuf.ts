@@ -82,7 +82,9 @@ function readIndexes(reader: RecordReader, file: ProtoType): ProtoType {
   let type = file;
   // No index means the first message.
   for (let left = Math.max(1, count); left > 0; left--)
-    type = type.messages[count === 0 ? 0 : Number(reader.zigzag())] ?? fail('the data refers to a Protobuf message type that is not in the schema');
+    type =
+      type.messages[count === 0 ? 0 : Number(reader.zigzag())] ??
+      fail('the data refers to a Protobuf message type that is not in the schema');
   return type;
 }
 

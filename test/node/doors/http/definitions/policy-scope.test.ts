@@ -29,7 +29,11 @@ const importFile = (file: object) => world.ask('POST', '../../definitions', file
 const rabbitMq = { rabbit_version: '4.2.5', rabbitmq_version: '4.2.5', product_name: 'RabbitMQ' };
 
 test.each([
-  [{ 'delivery-limit': 5, ...dead, expires: 9 }, 'queues', "classic queues, because the policy contains 'delivery-limit'"],
+  [
+    { 'delivery-limit': 5, ...dead, expires: 9 },
+    'queues',
+    "classic queues, because the policy contains 'delivery-limit'",
+  ],
   [{ 'delivery-limit': 5, ...dead, 'message-ttl': 9 }, 'queues', 'classic queues'],
   [{ 'ha-mode': 'all', ...dead, 'max-length': 9 }, 'all', 'quorum queues'],
   [{ 'ha-mode': 'all', ...dead, overflow: 'drop-head', 'max-length-bytes': 9 }, 'all', 'quorum queues'],
