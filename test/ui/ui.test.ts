@@ -129,7 +129,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.locator('dt:text-is("Still stored") + dd', { hasText: /^3$/ }).waitFor();
     await page.getByRole('button', { name: 'Delete queue leaving…' }).click();
     expect(await page.getByRole('dialog').innerText()).toContain(
-      "1 message will be permanently deleted. 2 messages in transit to another queue will be lost only if that queue does not exist. The queue's bindings",
+      "1 message will be permanently deleted. 2 messages in transit to another queue will still be delivered, unless the target queue does not exist. The queue's bindings",
     );
   });
 

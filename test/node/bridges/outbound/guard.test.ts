@@ -108,8 +108,8 @@ describe('the guard', () => {
   it('tells the way out where it needs no lookup', () => {
     const refusals = ['localhost:8080', '0', 'a.test'].map((host) => guardOf('public').refusal(at(host)));
     expect(refusals).toEqual([
-      'localhost:8080 is a loopback address that is not allowed by bridges.allow: add localhost:8080 to that setting on every node',
-      '0.0.0.0:80 is an unspecified address, which is never allowed: use a different address',
+      'localhost:8080 is a loopback address that is not allowed by bridges.allow: add localhost:8080 to bridges.allow on every node',
+      '0.0.0.0:80 is an unspecified address, so connections to it are never allowed: use a different address',
       null,
     ]);
     expect(guardOf('localhost:8080').refusal(at('localhost:8080'))).toBeNull();

@@ -73,7 +73,7 @@ it('waits at a message that no selector takes, until it may drop it', async () =
   for (const n of [0, 1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
   await world.shovel({ 'dest-exchange': 'amq.topic' });
   expect([await reasonOf(world), world.depth]).toEqual([
-    "no selector on exchange 'amq.topic' matches the next message (routing key 'q')",
+    "no selector of the queues bound to exchange 'amq.topic' matches the next message (routing key 'q')",
     2,
   ]);
   await world.store({ ...world.stored()!, 'dest-unroutable': 'drop' });
