@@ -46,7 +46,7 @@ it.each([
 
 it.each([
   ['upgrade hold --hours 90m', 'must be a whole number from 1 to 8760, in hours'],
-  ['upgrade hold --hours 1H30M', 'may mean months or minutes'],
+  ['upgrade hold --hours 1H30M', 'could mean months or minutes'],
   ['streams declare events --max-bytes 1,5GB', 'expected a size such as'],
   ['limits set max-channels 1k --user anna', 'expected a whole number'],
 ])('names the problem of %s', async (line, problem) => {

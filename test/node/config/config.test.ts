@@ -196,7 +196,7 @@ describe('settings', () => {
       expect(read.ok && read.config.settings['default.password']).toBe('schön');
     }
     const windows = saved(Buffer.from(text.replace('ü', 'ue'), 'latin1'));
-    expect(windows.ok ? '' : windows.error).toMatch(/^config file x: line 3 has the byte F6.*"ö" in Windows-1252/);
+    expect(windows.ok ? '' : windows.error).toMatch(/^config file x: line 3 contains the byte F6.*Windows-1252.*"ö"/);
     expect(error({ environment: { WARREN_DEFAULT_PASSWORD: 'sch\ufffdn' } })).toMatch(/not valid UTF-8/);
   });
 

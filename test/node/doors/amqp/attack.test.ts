@@ -126,7 +126,7 @@ describe('before login', () => {
     client.send(1, { ...declare('q'), arguments: nested(31) } as Method);
     expect(last(client)).toMatchObject({ kind: 'queue.declare-ok' });
     client.send(1, { ...declare('q'), arguments: nested(32) } as Method);
-    expectClose(client, 501, /^FRAME_ERROR - a method has tables .* nested deeper than 32 levels$/, [50, 10]);
+    expectClose(client, 501, /^FRAME_ERROR - tables or lists in a method are nested deeper than 32 levels$/, [50, 10]);
     const other = broker.connect().handshake().channels(1);
     const properties = Buffer.concat([Buffer.from([0x20, 0]), encodeTable(nested(32))]);
     other.bytes(publishFrames(1, '', 'q', Buffer.from('x'), { properties }));

@@ -108,7 +108,7 @@ describe('methods', () => {
   it('have the ids of the specification', () => {
     expect(idOf('basic.publish')).toBe(methodId.basicPublish);
     for (const [name, id] of Object.entries(methodId))
-      expect(nameOf(id)?.replace(/[.-](..)/g, (_, letter: string) => letter.toUpperCase())).toBe(name);
+      expect(nameOf(id)?.replace(/[.-](.)/g, (_, letter: string) => letter.toUpperCase())).toBe(name);
   });
 
   it('match another implementation, byte for byte', () => {

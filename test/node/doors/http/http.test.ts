@@ -288,7 +288,7 @@ describe('the HTTP port', () => {
     };
     expect((await fetch(`${url}/cluster/nodes/3/leave`, { method: 'POST' })).status).toBe(401);
     expect((await post('/cluster/nodes/3/leave', as('bob')))[1]).toMatchObject({
-      reason: "user 'bob' needs the tag administrator for this",
+      reason: "user 'bob' needs the tag administrator for this operation",
     });
     expect(await post('/cluster/nodes/3/leave?cluster=another')).toEqual([
       409,

@@ -75,7 +75,7 @@ describe('CONNACK', () => {
       0x90,
       expect.stringContaining('mqtt.topic.bytes.max'),
     ]);
-    expect(await refusal({ properties: { receiveMaximum: 0 } })).toEqual([0x82, 'the receive maximum is 0']);
+    expect(await refusal({ properties: { receiveMaximum: 0 } })).toEqual([0x82, 'the receive maximum must not be 0']);
   });
 
   it('is refused until every node knows it, while MQTT 3.1.1 goes on', async () => {
