@@ -2,7 +2,7 @@
 
 import type { Outcome } from '../../base/outcome.ts';
 import { ChannelKind } from '../../broker/names.ts';
-import { errorText, Refusal, resultOf } from './errors.ts';
+import { errorText, Refusal, resultOf, Unsupported } from './errors.ts';
 import type { Client, Command, Done } from './service.ts';
 import { channelOf, patternOf, type Subcommands, subcommandOf, type Words } from './words.ts';
 import type { Value } from './writer.ts';
@@ -107,7 +107,7 @@ const counting =
   (words, client, done) => {
     const { keysMax } = client.service.options;
     if (words.length > keysMax)
-      throw new Refusal(`ERR a command cannot specify more than ${keysMax} channels (redis.keys.max)`);
+      throw new Unsupported(`ERR a command cannot specify more than ${keysMax} channels (redis.keys.max)`);
     const names = words.map(channelOf);
     const shown = (counts: readonly number[]) => names.flatMap((name, at) => [name, counts[at]!]);
     client.login.openPubSub().count(kind, names, replyWith(client, done, shown));

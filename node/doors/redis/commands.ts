@@ -146,7 +146,8 @@ export class Commands {
       [this.#queued, this.#weight] = [[], 0];
       client.add(ok);
     } else if (name === 'WATCH') {
-      const call = attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk })) as Call;
+      const watch = attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk }));
+      const call = watch instanceof Unsupported ? refused(watch.message) : watch;
       if (this.#watches !== 'lost') this.#watches = call.requests.length > 0 ? 'some' : 'lost';
       client.add(call);
     } else if (name === 'UNWATCH') this.#end(ok);

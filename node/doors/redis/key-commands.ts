@@ -2,7 +2,7 @@
 
 import { KeyType, type ListRequest, type NamesPage } from '../../broker/lists/api.ts';
 import { keyOfQueue, suffixOfQueue } from './databases.ts';
-import { errorText, Refusal, syntaxError } from './errors.ts';
+import { errorText, syntaxError, Unsupported } from './errors.ts';
 import { flushCommand } from './flush-command.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { globOf, integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
@@ -15,7 +15,7 @@ const typeNames = Object.keys(KeyType);
 export function requestsOf(kind: 'type' | 'delete' | 'watch', keys: Words, client: Client): ListRequest[] {
   const { transactionCommandsMax: keysMax } = client.service.options;
   if (keys.length > keysMax)
-    throw new Refusal(`ERR a command cannot specify more than ${keysMax} keys (redis.transaction.commands.max)`);
+    throw new Unsupported(`ERR a command cannot specify more than ${keysMax} keys (redis.transaction.commands.max)`);
   return keys.map((key) => ({ kind, keys: [keyOf(key, client)] }));
 }
 

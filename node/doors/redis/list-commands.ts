@@ -2,7 +2,7 @@
 
 import type { End, ListRequest } from '../../broker/lists/api.ts';
 import { keyOfQueue } from './databases.ts';
-import { Refusal, syntaxError, wrongArity } from './errors.ts';
+import { Refusal, syntaxError, Unsupported, wrongArity } from './errors.ts';
 import type { Call, Client, Command } from './service.ts';
 import { endOf, integerOf, keyOf, optionOf, readOptions, timeoutOf, type Words } from './words.ts';
 
@@ -39,7 +39,7 @@ const pop = (end: End): Command => ({
 function keysOf(words: Words, client: Client): string[] {
   const { keysMax } = client.service.options;
   if (words.length > keysMax)
-    throw new Refusal(`ERR a pop command cannot specify more than ${keysMax} keys (redis.keys.max)`);
+    throw new Unsupported(`ERR a pop command cannot specify more than ${keysMax} keys (redis.keys.max)`);
   return words.map((word) => keyOf(word, client));
 }
 

@@ -1,12 +1,13 @@
 // The commands on locks. PURE, without state.
 
-import { Refusal, syntaxError } from './errors.ts';
+import { Refusal, syntaxError, Unsupported } from './errors.ts';
 import type { Call, Client, Command } from './service.ts';
 import { integerOf, keyOf, optionOf, type Words } from './words.ts';
 
 export function tokenOf(word: Buffer | undefined, { service }: Client): Buffer {
   const { tokenBytesMax } = service.options;
-  if (word!.length > tokenBytesMax) throw new Refusal(`ERR a lock token cannot be longer than ${tokenBytesMax} bytes`);
+  if (word!.length > tokenBytesMax)
+    throw new Unsupported(`ERR a lock token cannot be longer than ${tokenBytesMax} bytes`);
   return word!;
 }
 
@@ -30,7 +31,7 @@ function set([key, token, ...options]: Words, client: Client): Call {
 }
 
 const notLock = (): Refusal =>
-  new Refusal(
+  new Unsupported(
     'ERR Warren supports SET only for locks, not for storing strings: use NX, with PX or EX for an expiry; see the Redis page of the Warren manual',
   );
 

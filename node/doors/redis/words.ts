@@ -3,7 +3,7 @@
 import type { End } from '../../broker/lists/api.ts';
 import { compileGlob } from '../../message/glob.ts';
 import { suffixOfQueue } from './databases.ts';
-import { Refusal, syntaxError, wrongArity } from './errors.ts';
+import { Refusal, syntaxError, Unsupported, wrongArity } from './errors.ts';
 
 /** Without the name of the command. */
 export type Words = readonly Buffer[];
@@ -34,16 +34,16 @@ interface InDatabase {
 }
 
 /** Returns the name of the queue, stream or lock that a key names in the client's database. */
-export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InDatabase, Problem = Refusal): string {
+export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InDatabase): string {
   const key = textIn(word!) ?? '';
   const bytesMax = nameBytesMax - keySuffix.length;
   // Other protocols, and imports, remove line breaks from names.
   if (word!.length > bytesMax || !/^[^\r\n]+$/.test(key))
-    throw new Problem(
+    throw new Unsupported(
       `ERR invalid key '${textOf(word)}': a key is a queue name and must be 1 to ${bytesMax} bytes of UTF-8 without line breaks`,
     );
   if (key.includes('@') && suffixOfQueue(key) !== '')
-    throw new Problem(
+    throw new Unsupported(
       `ERR invalid key '${textOf(word)}': the suffix '${suffixOfQueue(key)}' is reserved, because Warren uses it to mark the database of a key. Choose the database with SELECT, and omit the suffix`,
     );
   return key + keySuffix;
@@ -52,7 +52,7 @@ export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InData
 export function channelOf(word: Buffer): string {
   const channel = textIn(word);
   if (channel !== null) return channel;
-  throw new Refusal(
+  throw new Unsupported(
     `ERR invalid channel '${textOf(word)}': a channel name is a routing key and must be valid UTF-8 of at most ${nameBytesMax} bytes`,
   );
 }
@@ -60,14 +60,15 @@ export function channelOf(word: Buffer): string {
 export function nameOf(word: Buffer | undefined, what: 'group' | 'consumer'): string {
   const name = textIn(word!);
   if (name !== null) return name;
-  throw new Refusal(
+  throw new Unsupported(
     `ERR invalid ${what} '${textOf(word)}': the name must be valid UTF-8 of at most ${nameBytesMax} bytes`,
   );
 }
 
 /** Returns one character for each byte. */
 export function patternOf(word: Buffer): string {
-  if (word.length > patternBytesMax) throw new Refusal(`ERR a pattern cannot be longer than ${patternBytesMax} bytes`);
+  if (word.length > patternBytesMax)
+    throw new Unsupported(`ERR a pattern cannot be longer than ${patternBytesMax} bytes`);
   return word.toString('latin1');
 }
 

@@ -81,7 +81,7 @@ const withValue =
     writer.value(value);
 
 function add(words: Words, client: Client): Call {
-  const key = keyOf(words[0], client, Unsupported);
+  const key = keyOf(words[0], client);
   const { trim, mustLocate, makesStream, end } = readTrimming(words, true);
   const fields = words.slice(end + 1);
   if (fields.length === 0 || fields.length % 2 === 1) throw wrongArity('xadd');

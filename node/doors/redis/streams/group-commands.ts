@@ -3,7 +3,7 @@
 import type { EntryAnswers, EntryId, EntryKind } from '../../../../cluster/index.ts';
 import type { EntryRequest, EntryStream, PlannedRequest } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
-import { Refusal, syntaxError } from '../errors.ts';
+import { Refusal, syntaxError, Unsupported } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from '../words.ts';
 import {
@@ -176,7 +176,7 @@ function listPending([word, name, ...words]: Words, client: Client): Call {
 }
 
 const tooMany = (max: number): Refusal =>
-  new Refusal(
+  new Unsupported(
     `ERR a command cannot specify or return more than ${max} pending entries (redis.pending.reply.max): request fewer`,
   );
 

@@ -11,7 +11,7 @@ import type {
   Steps,
 } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
-import { Refusal, syntaxError } from '../errors.ts';
+import { Refusal, syntaxError, Unsupported } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
 import { gather, loneCall, spansOf, type Write, whenWritable, written } from './calls.ts';
@@ -53,7 +53,8 @@ const reading = (isOfGroup: boolean): Command => ({
     const { at, waitMilliseconds, ...terms } = readOptions(words, isOfGroup);
     const { keysMax } = client.service.options;
     const streams = (words.length - at) / 2;
-    if (streams > keysMax) throw new Refusal(`ERR a command cannot read more than ${keysMax} streams (redis.keys.max)`);
+    if (streams > keysMax)
+      throw new Unsupported(`ERR a command cannot read more than ${keysMax} streams (redis.keys.max)`);
     const sources = words.slice(at, at + streams).map((word, place): Source => {
       return {
         key: keyOf(word, client),

@@ -371,6 +371,19 @@ it('answers LOADING until all nodes know lists', async () => {
   );
 });
 
+it.each([
+  ['a long key', ['LPUSH', 'k'.repeat(256), 'job']],
+  ['a key with a line break', ['LPUSH', 'a\nb', 'job']],
+  ['a long channel name', ['PUBLISH', 'c'.repeat(256), 'job']],
+  ['a string value', ['SET', 'result', 'job']],
+  ['a long lock token', ['SET', 'lock', 't'.repeat(256), 'NX', 'PX', '1000']],
+  ['too many keys', ['LMPOP', '3', 'a', 'b', 'c', 'LEFT']],
+])('aborts a transaction with %s, which Redis would accept, and keeps the job', async (_, command) => {
+  const client = (await RedisWorld.start({ nodes: 1, settings: { 'redis.keys.max': 2 } })).connect();
+  expect(await client.ask('RPUSH working job', 'MULTI', 'LREM working 1 job', command, 'EXEC')).toMatch(/^-EXECABORT/);
+  expect(await client.ask('LLEN working')).toBe(1);
+});
+
 it.each(['\n', 'a\rb'])('refuses the key %j, which no other protocol could name', async (key) => {
   const client = (await RedisWorld.start({ nodes: 1 })).connect();
   expect(await client.ask(['LPUSH', key, 'x'])).toMatch(/^-ERR invalid key .*line breaks/);
