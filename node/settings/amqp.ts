@@ -278,13 +278,13 @@ export const amqpSettings = {
     768 * KiB,
     0,
     4 * MiB,
-    'A transaction that publishes to queues in other shards records those destinations in the Raft log. This is the maximum size of the destinations in one log entry; larger transactions use several entries. The effective limit never exceeds peer.frame.bytes.max minus four times publish.batch.bytes.max.',
+    'A transaction commits in one shard (a Raft group that stores queues) and lists its destination queues in other shards in the Raft log. This is the maximum size of that list in one log entry; larger transactions use several entries. The effective limit never exceeds peer.frame.bytes.max minus four times publish.batch.bytes.max.',
   ),
   'commit.relay.milliseconds': integer(
     30_000,
     0,
     86_400_000,
-    'How long an operation that moves messages, or publishes to an SNS topic, waits for the messages to reach queues in other shards. After this time the messages still arrive, but later messages may overtake them.',
+    'How long a message move or an SNS publish waits for its messages to reach destination queues in other Raft groups. After this time the messages still arrive, but later messages may overtake them.',
   ),
   'declare.removal.milliseconds': integer(
     10_000,

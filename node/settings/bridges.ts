@@ -9,11 +9,11 @@ export const bridgeSettings = {
     256,
     { test: (entry) => parseAllowedPlace(entry) !== null },
     'public, private, loopback, host names, *.domain, IP addresses and networks, each with an optional port, separated by commas (such as public,worker:8080,10.0.0.0/8,[fd00::/8]:443)',
-    'The destinations that pushes, shovels and federation links may connect to. If this is not set, "warren start" also allows loopback addresses.',
+    'The destinations that shovels, federation links and pushes (jobs that send messages to HTTP endpoints) may connect to. If this is not set, "warren start" also allows loopback addresses.',
   ),
   'bridges.ca.file': path(
     '',
-    'A file with additional CA certificates to trust when pushes, shovels and federation links connect over TLS. The default CAs remain trusted.',
+    'A file with additional CA certificates to trust when shovels, federation links and pushes (jobs that send messages to HTTP endpoints) connect over TLS. The default CAs remain trusted.',
   ),
   'bridges.tls.folder': path(
     '',
@@ -29,7 +29,7 @@ export const bridgeSettings = {
     2_000,
     0,
     20_000,
-    'The maximum total number of pushes, shovels and federation upstreams in the cluster.',
+    'The maximum total number of shovels, federation upstreams and pushes (jobs that send messages to HTTP endpoints) in the cluster.',
   ),
   'bridges.links.max': integer(
     2_000,
@@ -53,7 +53,7 @@ export const bridgeSettings = {
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the bodies of HTTP requests that pushes are sending. Half of the limit is reserved for pushes that have no request in flight. This value also sets three separate limits. Shovels and stream pushes may read ahead half this amount, but always at least one message each. Shovels may use half this amount for bodies over 256 KiB. Messages from remote brokers may use the full amount, in two equal pools.',
+    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. This value also sets three separate limits. Shovels and pushes that read from streams may read ahead half this amount, but always at least one message each. Shovels may use half this amount for bodies over 256 KiB. Messages from remote brokers may use the full amount, in two equal pools.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
@@ -65,13 +65,13 @@ export const bridgeSettings = {
     6_000_000,
     KiB,
     32 * MiB,
-    'The maximum size of an HTTP request that a push sends in the lambda format (an AWS Lambda event).',
+    'The maximum size of a request that a push (a job that sends messages to an HTTP endpoint) sends in the lambda format (an AWS Lambda event).',
   ),
   'bridges.answer.bytes.max': bytes(
     MiB,
     KiB,
     8 * MiB,
-    "The maximum number of bytes that a push reads from its target's HTTP response.",
+    'The maximum number of bytes that a push (a job that sends messages to an HTTP endpoint) reads from each response.',
   ),
   'bridges.margin.milliseconds': integer(
     5_000,
@@ -95,25 +95,25 @@ export const bridgeSettings = {
     3_600_000,
     0,
     86_400_000,
-    'The maximum delay that a push target can request with the Retry-After header.',
+    'The maximum delay that a push (a job that sends messages to an HTTP endpoint) accepts from a Retry-After response header.',
   ),
   'bridges.review.milliseconds': integer(
     100,
     10,
     10_000,
-    'The interval at which a process checks for pushes and shovels that it must start or stop.',
+    'The interval at which a process checks whether it must start or stop any shovels or pushes (jobs that send messages to HTTP endpoints).',
   ),
   'bridges.stop.milliseconds': integer(
     3_000,
     100,
     600_000,
-    'The maximum time that a node waits for in-flight push requests during shutdown. The wait never exceeds a third of stop.milliseconds.',
+    'The maximum time that a node waits during shutdown for the in-flight requests of pushes (jobs that send messages to HTTP endpoints). The wait never exceeds a third of stop.milliseconds.',
   ),
   'bridges.shovel.window.bytes': bytes(
     MiB,
     16 * KiB,
     4 * MiB,
-    'The amount of message data that a shovel reads ahead from its source. This value also limits the unconfirmed data that all shovels in a process together send to one shard.',
+    'The amount of message data that a shovel reads ahead from its source. This value also limits the unconfirmed data that all shovels in a process together send to one shard (a Raft group that stores queues).',
   ),
   'bridges.shovel.patience.milliseconds': integer(
     1_000,

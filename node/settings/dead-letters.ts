@@ -4,12 +4,17 @@ import type { ClusterLimits } from '../../cluster/index.ts';
 import { bytes, integer, KiB, MiB, type Table, type Values } from './spec.ts';
 
 export const deadLetterSettings = {
-  'outbox.rows.max': integer(256, 1, 65_536, 'The maximum number of dead letters in flight from one shard to another.'),
+  'outbox.rows.max': integer(
+    256,
+    1,
+    65_536,
+    'The maximum number of dead letters in flight from one shard (a Raft group that stores queues) to another.',
+  ),
   'outbox.bytes.max': bytes(
     256 * KiB,
     4 * KiB,
     64 * MiB,
-    'The maximum total size of the dead letters in flight from one shard to another. A single dead letter that exceeds the limit is still sent.',
+    'The maximum total size of the dead letters in flight from one shard (a Raft group that stores queues) to another. A single dead letter that exceeds the limit is still sent.',
   ),
   'outbox.route.letters.max': integer(
     256,

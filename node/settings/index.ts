@@ -43,7 +43,7 @@ export const owners = [
   { title: 'STOMP clients', table: stompSettings },
   { title: 'Redis clients', table: redisSettings },
   { title: 'WebSocket', table: webSocketSettings },
-  { title: 'Pushes, shovels and federation', table: bridgeSettings },
+  { title: 'HTTP pushes, shovels and federation', table: bridgeSettings },
   { title: 'TLS', table: tlsSettings },
   { title: 'OAuth 2 authentication', table: oauthSettings },
   { title: 'Proxies', table: proxySettings },

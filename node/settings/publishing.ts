@@ -26,7 +26,7 @@ export const publishingSettings = {
     16 * MiB,
     1 * MiB,
     1 * GiB,
-    'The amount of published data that can wait for one shard before publishers to that shard are paused.',
+    'The amount of published data that can wait for one shard (a Raft group that stores queues) before publishers to that shard are paused.',
   ),
   'publish.deadline.milliseconds': integer(
     15_000,
@@ -38,7 +38,7 @@ export const publishingSettings = {
     1000,
     50,
     60_000,
-    'How long a node waits for a shard to respond to a batch of published messages before it resends the batch.',
+    'How long a node waits for a shard (a Raft group that stores queues) to respond to a batch of published messages before it resends the batch.',
   ),
   'broadcast.wait.milliseconds': integer(
     500,

@@ -113,7 +113,7 @@ export const replicationSettings = {
     1000,
     1,
     1_000_000,
-    "While a shard leader's copy of the cluster metadata is out of date, batches of published messages wait at that leader. This is the maximum number of waiting batches. The leader rejects further batches.",
+    'Batches of published messages wait at a Raft leader until it has caught up with the latest changes to queues, bindings and other cluster metadata. This is the maximum number of waiting batches. The leader rejects further batches.',
   ),
 } as const satisfies Table;
 

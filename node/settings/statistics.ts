@@ -58,7 +58,7 @@ export const statisticsSettings = {
     3_600_000,
     100,
     30 * 86_400_000,
-    'How long a finding (a problem that Warren reports) remains listed after an internal error, after a queue discarded messages, or after a push failed.',
+    'How long a finding (a problem that Warren reports) remains listed after an internal error, after a queue discarded messages, or after a push (a job that sends messages to an HTTP endpoint) failed.',
   ),
   'findings.failures.wanted': integer(
     3,
@@ -70,24 +70,24 @@ export const statisticsSettings = {
     5_000,
     100,
     86_400_000,
-    'Warren reports a finding when a push or shovel has been down or blocked for this long.',
+    'Warren reports a finding (a detected problem) when a shovel or a push (a job that sends messages to an HTTP endpoint) has been down or blocked for this long.',
   ),
   'findings.queue.milliseconds': integer(
     30_000,
     100,
     86_400_000,
-    "Warren reports a finding when a queue's backlog or a consumer group's lag has been growing for this long.",
+    "Warren reports a finding (a detected problem) when a queue's backlog or a consumer group's lag has been growing for this long.",
   ),
   'findings.queue.messages': integer(
     100,
     1,
     1_000_000_000,
-    'The minimum backlog for which Warren reports a finding, measured in ready messages for a queue and in records of lag for a consumer group.',
+    'The minimum backlog for which Warren reports a finding (a detected problem), measured in ready messages for a queue and in records of lag for a consumer group.',
   ),
   'findings.transaction.milliseconds': integer(
     60_000,
     100,
     7 * 86_400_000,
-    'Warren reports a finding when a Kafka transaction has been open, or has been committing or aborting, for this long.',
+    'Warren reports a finding (a detected problem) when a Kafka transaction has been open, or has been committing or aborting, for this long.',
   ),
 } as const satisfies Table;

@@ -78,7 +78,7 @@ export const storageSettings = {
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'The memory limit for messages in volatile queues that have not yet been written to disk.',
+    'The memory limit for messages that are waiting to be written to disk for exclusive and non-durable queues.',
   ),
   'log.compaction.rate': bytes(
     32 * MiB,
