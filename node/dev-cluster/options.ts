@@ -39,8 +39,8 @@ Runs a complete cluster on this machine until you press Ctrl-C. Nodes that crash
                  0 picks free ports, and prefers the ports last used with this data directory.
   --json         prints the addresses as one line of JSON when the cluster is ready; other output goes to standard error
 
-In a terminal, press k to kill the node that leads the most shards (kill -9; the node restarts), p to cut that node off
-from the other nodes, r to reconnect it, and q to quit.
+In a terminal, press k to kill the node that leads the most Raft groups (kill -9; the node restarts), p to cut that node
+off from the other nodes, r to reconnect it, and q to quit.
 
 Use WARREN_* environment variables for other node settings; "warren node --help all" lists them. If you set a port this
 way, the first node uses that port and the other nodes use the following ports. The nodes log only warnings and errors;

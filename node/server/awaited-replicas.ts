@@ -60,7 +60,7 @@ export function awaitedReplicas(status: Status, beganEmpty: boolean): string | n
     return takesReplicas && living < replicasWanted;
   });
   if (awaited.length > 0)
-    return `this node is new, and is still waiting to receive replicas of ${awaited.length} of ${placements.length} shards`;
+    return `this node is new, and is still waiting to receive replicas of ${awaited.length} of ${placements.length} shards (Raft groups that store queues)`;
   // The next move may be one to this node. But one that began with replicas may have joined long ago, and must not wait for others.
   const isUp = (number: number) => nodes.some((one) => one.node === number && one.up);
   const isMoving = ({ voters, target, leader }: Status['placements'][number]) =>
@@ -70,6 +70,6 @@ export function awaitedReplicas(status: Status, beganEmpty: boolean): string | n
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);
   return canLeave && nodes.some((one) => isLost(one.node))
-    ? 'this node is new, and an unreachable node that is being removed has not left the cluster yet'
+    ? 'this node is new, and is waiting for the removal of an unreachable node, which has not left the cluster yet'
     : null;
 }

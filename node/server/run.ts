@@ -217,6 +217,6 @@ function stopOnSignals(log: Log, launched: boolean, stopMilliseconds: number, st
     return;
   }
   process.on('SIGINT', () => {});
-  process.on('disconnect', () => begin('the launcher has exited'));
-  if (!process.connected) begin('the launcher has exited');
+  process.on('disconnect', () => begin('the parent process has exited'));
+  if (!process.connected) begin('the parent process has exited');
 }

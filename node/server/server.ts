@@ -180,10 +180,10 @@ class Server implements NodeServer {
     while (this.#phase === 'running') {
       const refused = await this.#parts!.leaveSelf();
       if (refused !== null && refused !== this.#cannotLeave)
-        log.warn({ reason: refused }, 'this process cannot transfer its replicas to other processes yet');
+        log.warn({ reason: refused }, 'the node has more processes than node.processes allows, but this process must run until it can transfer its replicas');
       this.#cannotLeave = refused;
       this.#report();
-      if (refused === null) return log.info('this process is no longer needed; it will transfer its replicas and exit');
+      if (refused === null) return log.info('the node has more processes than node.processes allows, so this process will transfer its replicas and exit');
       await sleep(leaveMilliseconds);
     }
   }
