@@ -69,7 +69,9 @@ delivered out of order, delivered without being published, or delivered again af
   --features LIST    the broker features that the workload uses:
                      ${features.join(', ')}.
                      Transactions span several queues. With --protocol kafka, they copy each record to a second topic
-                     exactly once. pushes, shovels, remote, sns, broadcasts and outages need --target local
+                     exactly once. These features need --target local: pushes (delivery to HTTP endpoints), shovels,
+                     remote (shovels and federation with a second broker), sns, broadcasts (MQTT and STOMP topic
+                     subscribers) and outages (checks that downtime does not delete auto-delete or x-expires queues)
   --toxiproxy WHICH  the Toxiproxy that injects network faults: embedded, path (toxiproxy-server on the PATH), the path
                      of an executable, or the URL of a running server; default: TOXIPROXY_URL, then path, then embedded
   --out DIR          the directory for report.html, report.json, junit.xml and the ledgers (the logs of client events);
@@ -186,7 +188,7 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   const used = readFeatures(wanted);
   if (used.includes('pushes') && target !== 'local')
     throw new Error(
-      `--features = "${wanted}": pushes need --target local, because the nodes must reach this machine's loopback interface`,
+      `--features = "${wanted}": pushes need --target local, because the nodes must deliver messages to an HTTP endpoint on this machine's loopback interface`,
     );
   const local = used.find((name) => name === 'shovels' || name === 'broadcasts' || name === 'outages');
   if (local !== undefined && target !== 'local')

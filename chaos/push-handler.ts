@@ -54,7 +54,7 @@ export class PushHandler {
     this.#port = port;
     this.#judge = judge;
     this.#living = this.#live().catch((error: Error) => {
-      this.trouble = `the HTTP endpoint of a push did not start: ${error.message}`;
+      this.trouble = `the HTTP server that receives pushed messages did not start: ${error.message}`;
     });
   }
 

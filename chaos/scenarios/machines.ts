@@ -108,7 +108,7 @@ const zoneLost = scenarioOf(
 
 const growAndShrink: Scenario = {
   name: 'grow-and-shrink',
-  says: 'nodes join and leave concurrently while another node is killed, so that shards are created, moved and removed',
+  says: 'nodes join and leave concurrently while another node is killed, so that Raft groups are created, moved and removed',
   needs: ['processes', 'membership'],
   nodesMin: 3,
   stallMillisecondsMax: null,
