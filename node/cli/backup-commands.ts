@@ -43,7 +43,7 @@ export const backupCommand: Command = {
         'writes a new backup to the directory. For streams, only records that are not in the directory yet are copied',
       flags: {
         topic: { value: 'TOPIC', about: 'only this topic or stream, with its consumer offsets' },
-        queue: { value: 'QUEUE', about: 'only this queue or list' },
+        queue: { value: 'QUEUE', about: 'only this queue or Redis list' },
         vhost,
         ...keyFlag,
         plain: { about: 'writes an unencrypted backup even though the cluster uses encryption at rest' },
@@ -106,7 +106,7 @@ export const restoreCommand: Command = {
       flags: {
         ...backupFlag,
         topic: { value: 'TOPIC', about: 'only this topic or stream, with its consumer offsets' },
-        queue: { value: 'QUEUE', about: 'only this queue or list' },
+        queue: { value: 'QUEUE', about: 'only this queue or Redis list' },
         vhost,
         as: { value: 'NAME', about: 'restores the topic or queue under this name' },
         force: {

@@ -10,7 +10,7 @@ import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const groupProtocol: Flag = {
   value: 'PROTOCOL',
-  about: 'kafka or amqp; required if a Kafka group and a named AMQP stream reader have the same name',
+  about: 'kafka or amqp; required if a Kafka consumer group and a named AMQP stream consumer have the same name',
   choices: ['kafka', 'amqp'],
 };
 
@@ -18,7 +18,7 @@ const groupProtocol: Flag = {
 const login: Flag = {
   value: 'NAME',
   about:
-    'the user to log in as; default: WARREN_CLI_USER. If that variable is not set, the default is the value of --user when you give a password, and guest otherwise',
+    'the user to log in as; default: WARREN_CLI_USER. Without that variable, the command logs in as --user if you give a password, or as guest if you do not',
 };
 const limited: Flags = {
   user: { value: 'USER', about: 'the user to which the limit applies' },
@@ -169,7 +169,7 @@ export const commands: Readonly<Record<string, Command>> = {
     actions: {
       list: {
         words: '',
-        about: 'lists streams with the age of the oldest record, the publish rate and the lag of the slowest reader',
+        about: 'lists streams with the age of the oldest record, the publish rate and the lag of the slowest consumer',
         flags: {
           vhost: onlyVhost,
           name: named,
@@ -179,7 +179,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       show: {
         words: 'STREAM',
-        about: 'shows one stream with its readers and consumer groups, sorted by lag',
+        about: 'shows one stream with its consumers and consumer groups, sorted by lag',
         flags: { vhost },
       },
       declare: {
@@ -265,7 +265,7 @@ export const commands: Readonly<Record<string, Command>> = {
       reset: {
         words: 'GROUP',
         about:
-          'resets the offsets of an empty group or a disconnected named reader, and prints the old and new offsets',
+          'resets the offsets of a group with no members, or of a disconnected named reader (an AMQP stream consumer with a stored offset). Prints the old and new offsets',
         flags: {
           vhost,
           to: {
@@ -283,7 +283,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       delete: {
         words: 'GROUP',
-        about: 'deletes an empty group or a disconnected named reader, including its offsets',
+        about: 'deletes a group with no members, or a disconnected named reader (an AMQP stream consumer with a stored offset). The offsets are deleted too',
         flags: { vhost, protocol: groupProtocol },
       },
     },
@@ -807,7 +807,7 @@ export const commands: Readonly<Record<string, Command>> = {
       '': {
         words: 'GROUP',
         about:
-          "deletes one node's replica of a Raft group and copies it again from the other nodes. GROUP is meta, or a shard such as shard-1",
+          "deletes one node's replica of a Raft group and copies it again from the other nodes. GROUP is meta (the cluster metadata) or a shard (a Raft group that stores queues or streams), such as shard-1",
       },
     },
     examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica on the node at that address']],

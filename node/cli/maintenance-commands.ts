@@ -52,7 +52,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
     actions: {
       status: {
         words: '',
-        about: 'shows the nodes with their replica and leader counts, and any shards that are being moved',
+        about: 'shows the nodes with their replica and leader counts, and any Raft groups that are being moved',
       },
       join: { words: '[NAME]', about: 'prints the command that starts a new node and joins it to the cluster' },
       leave: {
@@ -72,7 +72,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
           wait: {
             value: 'SECONDS',
             about:
-              'waits up to this time for all shards to reach the new replica count, and exits with status 1 on timeout',
+              'waits up to this time for all queues and streams to reach the new replica count, and exits with status 1 on timeout',
           },
           force: { about: 'proceeds even if only one copy of each message would remain' },
         },
@@ -89,7 +89,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
   },
   upgrade: {
     group: 'maintain',
-    about: 'shows the status of an upgrade, holds it to allow a rollback, or finishes it',
+    about: 'shows or finishes an upgrade, or delays its new features to allow a rollback',
     asksNode: true,
     actions: {
       status: {

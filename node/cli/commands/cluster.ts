@@ -76,7 +76,7 @@ export const cluster: Programs = {
     else printer.line(replicationText(state));
     if (!isJson && state.pending > 0)
       printer.line(
-        'The replicas are added or removed in the background. A shard may have to wait for a node that is down. Run "warren cluster replication" to see the progress.',
+        'The replicas are added or removed in the background. A node that is down can delay the change for some shards (Raft groups that store queues or streams). Run "warren cluster replication" to see the progress.',
       );
     return given.has('wait') && state.pending > 0 ? 1 : 0;
   },
@@ -85,7 +85,7 @@ export const cluster: Programs = {
 function replicationText({ replication, replicas, shards, pending }: Replication): string {
   const each = countOf(replicas, 'replica');
   const progress =
-    pending === 0 ? `every shard has ${each}` : `${pending} of ${countOf(shards, 'shard')} not yet changed to ${each}`;
+    pending === 0 ? `every shard (Raft group) has ${each}` : `${pending} of ${countOf(shards, 'shard')} (Raft groups) not yet changed to ${each}`;
   return `replication ${replication}: ${progress}${replicas < replication ? '; add nodes to get more replicas' : ''}`;
 }
 
@@ -112,7 +112,7 @@ function leaveText({ name, up }: Member): string {
     ? 'and then its process exits.\nDo not stop the node before then.'
     : 'and then the node is removed.\nDo not start the node again.';
   return (
-    `${name} is leaving the cluster. Its replicas move to other nodes one shard at a time, ${end} Run "warren ` +
+    `${name} is leaving the cluster. Its replicas move to other nodes one at a time, ${end} Run "warren ` +
     'cluster status" to see the progress.'
   );
 }
@@ -143,7 +143,7 @@ export function statusText(view: ClusterView): string {
   const head = ['node', 'name', 'state', 'up', 'leaders', 'replicas', 'peers', 'amqp', 'http'];
   lines.push(...tableLines([[...head, ...(hasZones(view) ? ['zone'] : []), ...others], ...rows]), '');
   const sizes = [...new Set(placements.map(({ voters }) => voters.length))].sort((a, b) => a - b);
-  lines.push(`${placements.length} shards, on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
+  lines.push(`${placements.length} shards (Raft groups), on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
   if (view.replication !== undefined) lines.push(`replication ${view.replication}`);
   for (const { group, voters, target } of placements) {
     if (target === null) continue;
@@ -151,7 +151,7 @@ export function statusText(view: ClusterView): string {
     const [from, to] = [voters, target].map((all) => all.map(nameOf).join(', '));
     lines.push(
       isWithin
-        ? `shard-${group} is moving to another process on ${to}`
+        ? `shard-${group} stays on ${to}, but is moving to another OS process`
         : `shard-${group} is moving from ${from} to ${to}`,
     );
   }
@@ -159,7 +159,7 @@ export function statusText(view: ClusterView): string {
   for (const { name, state } of nodes) if (state !== 'member') lines.push(`${name} is ${state}`);
   for (const { name, up, processes = [] } of nodes) {
     const down = processes.filter((process) => !process.up).map((process) => process.name);
-    if (up && down.length > 0) lines.push(`${name} has processes that are down: ${down.join(', ')}`);
+    if (up && down.length > 0) lines.push(`${name} is up, but some of its OS processes are down: ${down.join(', ')}`);
   }
   return lines.join('\n');
 }

@@ -28,13 +28,13 @@ export const definitions: Programs = {
       printer.note(
         'warren: an import of this export will skip inactive ' +
           `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} ` +
-          `(${inactive.length}). A definition is inactive if the user that it runs as was deleted, or if the ` +
-          'cluster cannot read it (after a change of cluster.secret, or because an older release stored it). ' +
+          `(${inactive.length}). These definitions are inactive because the user that they run as was deleted, or because the ` +
+          'cluster cannot read them (cluster.secret was changed, or an older release stored them). ' +
           'Create these definitions again after the import',
       );
     if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))
       printer.note(
-        'warren: this export cannot restore pushes, shovels or upstreams, because their secrets are hidden. Add --secrets to include them',
+        'warren: this export omits the secrets of HTTP pushes, shovels and federation upstreams, so an import cannot restore those definitions. Add --secrets to include the secrets',
       );
     const text = `${JSON.stringify(value, null, 2)}\n`;
     if (file === '-') {

@@ -29,7 +29,7 @@ export const upgrade: Programs = {
     const node = await call.api();
     if ((await readState(node)).state === 'finishing')
       throw new CommandError(
-        'it is too late to hold the upgrade: all nodes run the new release, and its features are being enabled',
+        'it is too late to keep a rollback possible: all nodes run the new release, and its features are being enabled',
       );
     // The time makes each hold a new one, whose hours count from the beginning.
     await node.ask(holdPath, { method: 'PUT', body: { value: { hours, given: new Date().toISOString() } } });
@@ -79,16 +79,16 @@ function progressText({ state, older_nodes: older, machine_version: version }: U
 function holdText({ state, hold }: UpgradeState): string {
   if (hold === null)
     return state === 'replacing'
-      ? 'no hold: the upgrade becomes final as soon as the last node is upgraded. Run "warren upgrade hold" to keep a rollback possible'
+      ? 'no hold: once the last node is upgraded, new features are enabled and you cannot roll back. Run "warren upgrade hold" to keep a rollback possible'
       : 'no hold';
   const which = state === 'none' ? 'the next upgrade' : 'the upgrade';
   if (hold.hours === null)
     return (
-      `${which} is on hold indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +
+      `${which} is on hold (new features stay disabled) indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +
       'value. Run "warren upgrade hold" to set a time limit'
     );
-  if (hold.until !== null) return `${which} is on hold until ${hold.until}`;
-  return `${which} is on hold until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
+  if (hold.until !== null) return `${which} is on hold: new features stay disabled until ${hold.until}`;
+  return `${which} is on hold: new features stay disabled until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
 }
 
 /** A node of release 0.2 lacks the route. As it still serves, no later version is in force, and the nodes of its release are the older ones. */

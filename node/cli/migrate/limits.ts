@@ -61,7 +61,7 @@ export function createLimitCheck(
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
             `the moved messages expire at the same time, so ${labelOf(own)} may exceed its length limit and ` +
-              'drop the resulting dead letters. Remove the limit on both brokers until the dead letters are consumed',
+              'drop the resulting dead letters. Remove that length limit on both brokers until the dead letters are consumed',
           );
       }
       return null;
