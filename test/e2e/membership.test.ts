@@ -88,7 +88,7 @@ describe('nodes that join and leave', { timeout: 90_000 }, () => {
     expect(second.output).toContain('has permanently left the cluster');
     expect(await ask('--http', http(1))).not.toContain('n2');
     // The fourth shard, which came with the second node, is removed in the background.
-    await expect.poll(() => ask('--http', http(1))).toContain('3 shards, on 1 node each');
+    await expect.poll(() => ask('--http', http(1))).toContain('3 shards (Raft groups), on 1 node each');
     expect(await ask('leave', 'n1', '--http', http(1))).toContain('this is the last node');
     const again = start(2, '--cluster.join', peer(1));
     expect(await again.end).not.toBe(0);

@@ -72,7 +72,7 @@ describe('warren cluster', () => {
       '2     n2    member   NO   0        2         127.0.0.1:25673  127.0.0.1:5673  127.0.0.1:15673',
       '3     n3    leaving  yes  0        2         127.0.0.1:25674  127.0.0.1:5674  127.0.0.1:15674',
       '',
-      '2 shards, on 3 nodes each',
+      '2 shards (Raft groups), on 3 nodes each',
       'shard-2 is moving from n1, n2, n3 to n1, n2, node 4',
       'shard-2 has no leader',
       'n3 is leaving',
@@ -130,7 +130,7 @@ describe('warren cluster', () => {
   });
 
   it.each<[string, string, readonly (readonly [number, number])[], number, string]>([
-    ['at once without --wait', '5', [[5, 4]], 0, '4 of 12 shards not yet changed to 5 replicas'],
+    ['at once without --wait', '5', [[5, 4]], 0, '4 of 12 shards (Raft groups) not yet changed to 5 replicas'],
     [
       'when all shards have followed',
       '5 --wait 1m',
@@ -139,7 +139,7 @@ describe('warren cluster', () => {
         [5, 0],
       ],
       0,
-      'every shard has 5 replicas',
+      'every shard (Raft group) has 5 replicas',
     ],
     ['with 1 when the wait is over', '--wait 0', [[5, 4]], 1, '4 of 12 shards'],
     [
@@ -161,7 +161,7 @@ describe('warren cluster', () => {
         [5, 0],
       ],
       0,
-      'every shard has 5 replicas',
+      'every shard (Raft group) has 5 replicas',
     ],
   ])('ends a change of replication %s', async (_, words, states, code, text) => {
     const left = [...states];
