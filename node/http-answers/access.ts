@@ -71,7 +71,7 @@ export type AuditEntry = Shape<typeof AuditEntry>;
 
 export const AuditLog = v.object({
   items: v.array(AuditEntry),
-  missing_nodes: about(v.array(integer), 'The numbers of the nodes that did not respond.'),
+  missing_nodes: about(v.array(integer), 'The numeric IDs of the nodes that did not respond.'),
 });
 export type AuditLog = Shape<typeof AuditLog>;
 

@@ -10,7 +10,7 @@ export const BackupSource = v.object({
   restoring: about(flag, 'True if a full restore into this cluster has not finished.'),
   rescued_logs: about(
     v.nullable(v.array(v.object({ group: integer, term: integer, index: integer }))),
-    'For a node in rescue mode, the position at which each of its Raft logs ended. Null if the node is a normal cluster member.',
+    'For a node in rescue mode (started alone to recover its data), the position at which each of its Raft logs ended. Null if the node is a normal cluster member.',
   ),
   damaged: about(v.array(integer), 'The Raft groups whose replicas on this node are damaged.'),
   groups: about(v.array(integer), 'The Raft groups that store queues or streams.'),
@@ -82,7 +82,7 @@ export const RestoreState = v.object({
   ),
   has_readers: about(
     flag,
-    'True if nothing has been restored into the stream yet and it has readers, not counting Kafka and Redis clients.',
+    'True if nothing has been restored into the stream yet and it has consumers, not counting Kafka and Redis clients.',
   ),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });

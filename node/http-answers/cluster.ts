@@ -137,12 +137,12 @@ export const Replication = v.object({
   replication: about(integer, 'The current replication factor.'),
   replicas: about(
     integer,
-    'The number of replicas per shard. It is lower than `replication` if the cluster has too few nodes.',
+    'The number of replicas per shard (Raft group). It is lower than `replication` if the cluster has too few nodes.',
   ),
-  shards: about(integer, 'The number of shards, for both queues and streams.'),
+  shards: about(integer, 'The number of shards (Raft groups that store queues or streams).'),
   pending: about(
     integer,
-    'The number of shards that are still adding or removing replicas. 0 means that the change is complete.',
+    'The number of shards (Raft groups) that are still adding or removing replicas. 0 means that the change is complete.',
   ),
 });
 export type Replication = Shape<typeof Replication>;

@@ -20,7 +20,7 @@ export const FederationLink = v.object({
     "The status in RabbitMQ's terms. `shutdown` means that the link is paused.",
   ),
   ...optional({ error: about(text, 'The same text as `reason`. Present only if `status` is `error`.') }),
-  name: about(text, "The link's name as it appears in findings and metrics."),
+  name: about(text, "The federation link's name as it appears in metrics and problem reports (findings)."),
   user: text,
   paused: flag,
   state: status,

@@ -27,7 +27,7 @@ export const MqttSession = v.object({
   ),
   connected: about(
     v.nullable(flag),
-    "Whether the client is connected. Null if this is unknown because the queue's shard is not responding.",
+    "Whether the client is connected. Null if this is unknown because the Raft group that stores the session's queue is not responding.",
   ),
   ...optional({
     connection: about(

@@ -31,12 +31,12 @@ export type Redrive = Shape<typeof Redrive>;
 export const StreamReader = v.object({
   name: about(text, 'The consumer tag.'),
   next_offset: known,
-  behind: about(known, 'The number of records that the reader has not acknowledged.'),
+  behind: about(known, 'The number of records that the stream consumer has not acknowledged.'),
   connection: about(
     v.nullable(text),
-    "The reader's connection. Null if the reader is disconnected; the stream still stores its offset.",
+    "The consumer's connection. Null if the consumer is disconnected; the stream still stores its offset.",
   ),
-  push: v.optional(about(text, 'If the reader is a push, the name of the push. A push has no connection.')),
+  push: v.optional(about(text, 'If the consumer is a push (delivery to an HTTP endpoint), the name of the push. A push has no connection.')),
   ...optional({ channel: integer, client: v.nullable(text), user: text, node: text, ack_rate: v.nullable(number) }),
 });
 export type StreamReader = Shape<typeof StreamReader>;
@@ -114,7 +114,7 @@ export const Queue = v.object({
   exclusive: flag,
   state: about(
     v.picklist(['running', 'down']),
-    'The state of the queue. `down` means that its shard is not responding, so its message counts are omitted.',
+    'The state of the queue. `down` means that the Raft group that stores the queue is not responding, so the message counts are omitted.',
   ),
   message_stats: Counts,
   oldest_message_seconds: about(known, 'The age of the oldest ready message, in seconds. Null if no message is ready.'),
@@ -125,7 +125,7 @@ export const Queue = v.object({
     ...{ node: text, leader: v.nullable(text), members: texts, online: texts },
     pushes: about(
       integer,
-      'The number of pushes that read from the queue, if there are any. `consumers` includes them unless they are paused or blocked.',
+      'The number of HTTP pushes that read from the queue, if there are any. `consumers` includes them unless they are paused or blocked.',
     ),
     // Only streams have these.
     ...{ topic: text, partition: integer, retention: Retention, first_offset: integer, next_offset: integer },
@@ -138,13 +138,13 @@ export const Queue = v.object({
       integer,
       'For a stream with transactions, the offset where reading starts when a consumer specifies the position `last`.',
     ),
-    behind: about(known, 'For a stream, the lag of its slowest reader.'),
+    behind: about(known, 'For a stream, the lag of its slowest consumer or Redis consumer group.'),
     message_balance: about(
       MessageBalance,
       'The number of messages received, currently stored and removed. Omitted when queues are listed.',
     ),
     consumer_details: about(v.array(Consumer), "The queue's consumers. Omitted when queues are listed."),
-    readers: about(v.array(StreamReader), 'For a stream, its readers, slowest first. Omitted when queues are listed.'),
+    readers: about(v.array(StreamReader), 'For a stream, its consumers, slowest first. Omitted when queues are listed.'),
     groups: about(
       v.array(StreamGroup),
       'For a stream, its consumer groups, slowest first. Omitted when queues are listed.',

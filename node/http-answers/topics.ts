@@ -25,13 +25,13 @@ export type ListedTopic = Shape<typeof ListedTopic>;
 
 export const TopicReader = v.object({
   protocol,
-  name: about(text, 'The name of the consumer group or named reader. For other consumers, the name of the connection.'),
+  name: about(text, 'The name of the consumer group, or the tag of an AMQP consumer with a stored offset. For other consumers, the name of the connection.'),
   partitions: known,
   lag: known,
   lag_max: about(known, lagMax),
   furthest: about(
     v.nullable(v.object({ partition: integer, offset: integer })),
-    'The partition in which the reader has its highest lag, and its offset there.',
+    'The partition in which the consumer or consumer group has its highest lag, and its offset there.',
   ),
   ...optional({
     // Only a consumer group has these.
@@ -40,7 +40,7 @@ export const TopicReader = v.object({
       integer,
       'For a Redis consumer group, the number of entries that were delivered but not acknowledged.',
     ),
-    push: about(text, 'If the reader is a push, the name of the push. A push has no connection.'),
+    push: about(text, 'If the consumer is a push (delivery to an HTTP endpoint), the name of the push. A push has no connection.'),
     // Only a reader by AMQP has these, which are null while it is away.
     ...{ connection: v.nullable(text), client: v.nullable(text) },
   }),
@@ -63,11 +63,11 @@ export const Topic = v.object({
       integer,
       'For a topic with transactions, the number of offsets between the start of the first open transaction and the end of the partition. The value is the total for all partitions.',
     ),
-    readers: about(v.array(TopicReader), "The topic's readers, slowest first."),
-    readers_complete: about(flag, 'False if the list of readers may be incomplete because a node is not responding.'),
+    readers: about(v.array(TopicReader), "The topic's consumers and consumer groups, slowest first."),
+    readers_complete: about(flag, 'False if the list in `readers` may be incomplete because a node is not responding.'),
     history: v.object({
       ...{ publish_rate: Samples, read_rate: Samples, lag_max: Samples },
-      reader: about(v.nullable(text), 'The reader whose lag is shown.'),
+      reader: about(v.nullable(text), 'The consumer or consumer group whose lag `lag_max` reports.'),
     }),
   }),
 });
@@ -83,7 +83,7 @@ const group = {
   ...{ vhost: text, name: text, protocol, lag: integer, lag_max: about(integer, lagMax) },
   state: about(
     v.nullable(text),
-    'The state of the Kafka consumer group. Null for a named AMQP reader or a Redis consumer group.',
+    'The state of the Kafka consumer group. Null for an AMQP stream consumer or a Redis consumer group.',
   ),
 };
 const place = { topic: text, partition: integer };

@@ -176,7 +176,7 @@ export class Management {
     const found = fitting.find(({ route }) => route.method === method);
     if (found === undefined) {
       const methods = fitting.map(({ route }) => route.method).join(', ');
-      if (methods === '') throw new BrokerError('not-found', `the management API has no /api/${path.join('/')} here`);
+      if (methods === '') throw new BrokerError('not-found', `the management API has no /api/${path.join('/')} route`);
       return { status: 405, body: { error: 'method_not_allowed', reason: `this path supports only ${methods}` } };
     }
     const empty = emptyName(found.names);

@@ -73,7 +73,7 @@ export const plainRoutes: readonly PlainRoute[] = [
     'GET',
     '/health',
     probing(
-      'Returns 200 if the node and its shards are serving clients, and 503 otherwise. The response lists the reasons and the `findings`, each with its start time, cause and suggested action.',
+      'Returns 200 if the node and its shards (Raft groups) are serving clients, and 503 otherwise. The response lists the reasons and the detected problems (`findings`), each with its start time, cause and suggested action.',
     ),
     ({ request, response, sources }) => {
       const own = healthOf(sources.phase(), sources.status(), sources.formingWith(), addressOf(request));

@@ -117,8 +117,8 @@ function findStanding(
     const status = found.get(node)?.get(keyOf(bridge));
     if (status !== undefined) return { node: nameOf(node), ...status };
   }
-  const hint = 'if this persists, check the findings for problems with the nodes';
-  if (queue === null) return { state: 'unknown', reason: 'no node reports running this shovel or link', hint };
+  const hint = 'if this persists, check `warren status` for problems with the nodes';
+  if (queue === null) return { state: 'unknown', reason: 'no node reports running this shovel or federation link', hint };
   const silence = missing.find(({ node }) => node === leader)?.reason;
   const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =

@@ -174,7 +174,7 @@ export class BridgeStore {
     const user = named === undefined ? self : named;
     if (user === undefined)
       throw badRequest(
-        `${what}.user is missing, and '${author.user}' is not a user stored in the cluster: an administrator must specify the user`,
+        `${what}.user is missing, and '${author.user}' is not a user stored in the cluster: an administrator must set this field to the user that the ${component} runs as`,
       );
     if (user !== self && !isAdministrator)
       throw new BrokerError(
@@ -199,7 +199,7 @@ export class BridgeStore {
     const { bridgesMax } = this.#rules;
     if (count > bridgesMax)
       throw new Unsupported(
-        `the cluster is limited to ${bridgesMax} pushes, shovels and upstreams in total: delete one, or raise bridges.max`,
+        `the cluster is limited to ${bridgesMax} HTTP pushes, shovels and federation upstreams in total: delete one, or raise bridges.max`,
       );
   }
 

@@ -96,7 +96,7 @@ function replicationRoutes({ admin }: Context): Route[] {
       'GET',
       'replication',
       {
-        about: 'Returns the replication factor and the number of shards that do not have that number of replicas yet.',
+        about: 'Returns the replication factor and the number of shards (Raft groups) that have not reached it yet.',
         answers,
       },
       describe,
@@ -106,7 +106,7 @@ function replicationRoutes({ admin }: Context): Route[] {
       'replication',
       {
         about:
-          '[Changes the replication factor](../operations/cluster.md#change-the-replication-factor). Shards add or remove replicas in the background.',
+          '[Changes the replication factor](../operations/cluster.md#change-the-replication-factor). Replicas are added or removed in the background.',
         body: f.object({
           replication: f.about(f.wholeNumber(), f.inWords(replications.map(String), 'or')),
           force: f.about(f.flag, 'If true, applies the change even if it leaves only one copy of each message.'),

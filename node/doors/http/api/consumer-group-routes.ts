@@ -20,7 +20,7 @@ import { checkOffset, readPlace } from './places.ts';
 const protocol = f.optional(
   f.about(
     f.oneOf('kafka', 'amqp'),
-    'Selects the Kafka consumer group or the named AMQP reader when both have the same name.',
+    'Selects the Kafka consumer group or the named reader (an AMQP stream consumer with a stored offset) when both have the same name.',
   ),
 );
 const moveBody = f.exactObject({
@@ -48,7 +48,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups',
       listing(
-        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named stream readers with their members, topics and lag. The list includes up to 10,000 groups from each broker process, or fewer if their data exceeds `question.answer.bytes.max`. The groups with the lowest lag are omitted first.',
+        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named readers (AMQP stream consumers with stored offsets) with their members, topics and lag. The list includes up to 10,000 groups from each broker process, or fewer if their data exceeds `question.answer.bytes.max`. The groups with the lowest lag are omitted first.',
         ListedGroup,
       ),
       (request) => listed(request, () => true),
@@ -56,7 +56,7 @@ export function groupRoutes(context: Context): Route[] {
     route(
       'GET',
       'consumer-groups/:vhost',
-      listing('Lists the consumer groups and named stream readers in a virtual host.', ListedGroup),
+      listing('Lists the consumer groups and named readers (AMQP stream consumers with stored offsets) in a virtual host.', ListedGroup),
       (request, { vhost }) => listed(request, only(context.admin.vhost(vhost))),
     ),
     route(
@@ -70,7 +70,7 @@ export function groupRoutes(context: Context): Route[] {
       'consumer-groups/:vhost/:group/offsets',
       {
         about:
-          'Resets the offsets of a named stream reader, or of a consumer group that has no members. Returns the old and new offsets.',
+          'Resets the offsets of a consumer group that has no members, or of a named reader (an AMQP stream consumer with a stored offset). Returns the old and new offsets.',
         body: moveBody,
         answers: { 200: arrayOf(MovedOffset) },
       },
@@ -80,7 +80,7 @@ export function groupRoutes(context: Context): Route[] {
       'DELETE',
       'consumer-groups/:vhost/:group',
       {
-        about: 'Deletes a named stream reader, or a consumer group that has no members, together with its offsets.',
+        about: 'Deletes a consumer group that has no members, or a named reader (an AMQP stream consumer with a stored offset). Its offsets are also deleted.',
         query: { protocol },
         answers: whenDone,
       },
@@ -243,9 +243,9 @@ async function moveGroup(
     const ofReader = await partsOfReader(context, name, read);
     const isReader = ofReader.length > 0;
     if (isReader && found)
-      throw badRequest(`'${name}' is both a consumer group and a named AMQP reader: set protocol to kafka or amqp`);
+      throw badRequest(`'${name}' is both a consumer group and a named AMQP reader (stream consumer): set protocol to kafka or amqp`);
     if (!isReader && protocol === 'amqp')
-      throw new BrokerError('not-found', `no named reader '${name}' has a stored offset in the selected streams`);
+      throw new BrokerError('not-found', `no named reader '${name}' (AMQP stream consumer) has a stored offset in the selected streams`);
     const other = isReader || found || protocol === 'kafka' ? null : await ofRedis(context, vhost, name);
     if (other !== null) throw other;
     if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);
@@ -297,7 +297,7 @@ async function deleteReader(
   });
   const moves = (await partsOfReader(context, name, partitions)).map(({ place }) => ({ place, offset: null }));
   if (moves.length > 0) await context.admin.moveReader(name, moves);
-  else if (wanted === 'amqp') throw new BrokerError('not-found', `no named reader '${name}' in vhost '${vhost}'`);
+  else if (wanted === 'amqp') throw new BrokerError('not-found', `no named reader '${name}' (AMQP stream consumer with a stored offset) in vhost '${vhost}'`);
   return moves.length > 0;
 }
 

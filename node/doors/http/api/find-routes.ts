@@ -62,7 +62,7 @@ export function findRoutes(context: Context): Route[] {
       'GET',
       'queues/:vhost/:queue/find',
       searching(
-        '[Searches](../guides/find-messages.md) a queue or stream for messages. Each request searches one part and returns a cursor for the next request.',
+        '[Searches](../guides/find-messages.md) a queue or stream for messages. Each request examines a limited number of messages and returns a cursor for the next request.',
       ),
       (request, { vhost, queue }) => find(context, request, vhost, 'queue', queue),
     ),
@@ -70,7 +70,7 @@ export function findRoutes(context: Context): Route[] {
       'GET',
       'topics/:vhost/:topic/find',
       searching(
-        'Searches all partitions of a topic for records. Each request searches one part and returns a cursor for the next request.',
+        'Searches all partitions of a topic for records. Each request examines a limited number of records and returns a cursor for the next request.',
       ),
       (request, { vhost, topic }) => find(context, request, vhost, 'topic', topic),
     ),
@@ -190,7 +190,7 @@ async function replay(
     'no target':
       'the message was not dead-lettered from another queue, or its source queue was deleted: specify a destination queue',
     'not taken':
-      'the queue did not release the message. Either a consumer has the message or another message of the same ordered group, or the message is behind too many other delayed messages',
+      'the message could not be removed from the queue. It may be unacked, another message in its ordered group may be unacked, or too many delayed messages may be ahead of it',
   };
   return ok({
     moved: ids.filter((id) => outcomes.get(id) === 'moved').map(idText),

@@ -67,7 +67,7 @@ function quorumCritical(admin: Administration): string | null {
   });
   return critical.length === 0
     ? null
-    : `stopping this node would leave ${critical.length} ${critical.length === 1 ? 'shard' : 'shards'} without a quorum`;
+    : `stopping this node would leave ${critical.length} ${critical.length === 1 ? 'shard (Raft group)' : 'shards (Raft groups)'} without a quorum`;
 }
 
 /** Other names of protocols that clients of RabbitMQ use. */

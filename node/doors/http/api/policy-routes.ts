@@ -42,7 +42,7 @@ const parameterBody = f.object({ value: f.anything });
 export const secretsQuery = {
   secrets: f.about(
     f.queryFlag,
-    'If true, includes the secrets of pushes, shovels and upstreams. Only administrators can use this option.',
+    'If true, includes the secrets of HTTP pushes, shovels and federation upstreams. Only administrators can use this option.',
   ),
 };
 
@@ -253,7 +253,7 @@ function parameterRoutes(context: Context): Route[] {
       'parameters/:component/:vhost/:name',
       {
         about:
-          'Sets a parameter. Use the component `push` to define a [push](../guides/pushes.md), `shovel` for a [shovel](../guides/shovels.md), and `federation-upstream` for a [federation upstream](../guides/federation.md).',
+          'Sets a parameter. Use the component `push` to define an [HTTP push](../guides/pushes.md), `shovel` for a [shovel](../guides/shovels.md), and `federation-upstream` for a [federation upstream](../guides/federation.md).',
         body: parameterBody,
         answers: whenSet,
       },

@@ -30,7 +30,7 @@ export async function choose(
   if (only === 'stream' || only === 'queue')
     return pick(queues, ({ shard }) => isStream(metadata, shard) === (only === 'stream'));
   if (!Object.hasOwn(choices, only))
-    throw badRequest(`only must be one of ${Object.keys(choices).join(', ')}, stream, queue`);
+    throw badRequest(`query parameter 'only' must be one of ${Object.keys(choices).join(', ')}, stream, queue`);
   await statistics.objects();
   const fits = choices[only]!;
   const pushed = pushesByQueue(metadata);

@@ -206,7 +206,7 @@ export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBro
 }
 
 const undetectableLoop = (side: 'src' | 'dest', what: string): string =>
-  `${side}-address refers to ${what}. The source and destination are both in this cluster, and with this address Warren could not detect a loop if there were one: use ${side}-protocol amqp091 with ${side}-exchange`;
+  `${side}-address refers to ${what}. This is not allowed when both the source and the destination are in this cluster, because Warren could not detect a loop: use ${side}-protocol amqp091 with ${side}-exchange`;
 
 const loopAdvice =
   'leads back to the source, so messages would loop forever: choose another destination, or set src-delete-after';

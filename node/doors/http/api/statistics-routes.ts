@@ -140,7 +140,7 @@ async function messageBalance({ admin: { metadata }, statistics }: Context): Pro
   if (balance !== null) return balance;
   throw new BrokerError(
     'unavailable',
-    'cannot calculate the message balance: a shard has no leader, or its leader is not responding. Try again',
+    'cannot calculate the message totals: a shard (Raft group) has no leader, or its leader is not responding. Try again',
   );
 }
 

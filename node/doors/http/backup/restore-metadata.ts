@@ -151,7 +151,7 @@ class Restorer {
       if (code === ResultCode.inUse)
         throw new BrokerError(
           'unavailable',
-          `vhost '${row.name}' cannot be restored yet: its account ID is in use until the queues of a deleted vhost are removed`,
+          `vhost '${row.name}' cannot be restored yet: a deleted vhost still uses the same internal ID. Try again after that vhost's queues have been removed`,
         );
     }
     await this.#set({ ...row, kind: 'setVhost' }, present);

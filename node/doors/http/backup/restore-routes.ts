@@ -64,7 +64,7 @@ async function findDelaying({ admin: { metadata }, statistics }: Context, vhost?
     exchange.type === 'x-delayed-message' && exchange.vhost === (vhost ?? exchange.vhost);
   if (![...metadata.exchanges()].some(delays)) return null;
   const { groups, hasAllShards } = await statistics.figures();
-  if (!hasAllShards) throw new BrokerError('unavailable', 'a shard currently has no leader');
+  if (!hasAllShards) throw new BrokerError('unavailable', 'a shard (Raft group) currently has no leader');
   return [...groups.values()].some(({ delayed = 0 }) => delayed > 0) ? 'a delayed-message exchange' : null;
 }
 

@@ -72,12 +72,12 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       'POST',
       'queues/:vhost/:queue/receive',
       {
-        about: '[Receives](../protocols/http.md#receive) messages and leases them to the caller.',
+        about: '[Receives](../protocols/http.md#receive) messages and leases them to the caller, which hides them from other consumers for `lease_seconds`.',
         body: receiveBody,
         answers: { 200: Received, 204: null },
         otherType: '*/*',
         answerHeaders: {
-          'warren-handle': 'The lease handle of a message received with the `raw` encoding.',
+          'warren-handle': 'The handle with which to acknowledge or reject a message received with the `raw` encoding.',
           'warren-delivery': "The message's `id`, `redelivered`, `failures` and `receives` fields, as JSON.",
           [propertiesHeader]: 'The message properties, as JSON.',
         },
@@ -108,7 +108,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       async (request, { vhost, queue }) => {
         const { handles, delay_seconds: delay, requeue, failed } = await request.body();
         if (delay !== undefined && !(requeue && failed))
-          throw badRequest('delay_seconds cannot be used when requeue or failed is false');
+          throw badRequest('delay_seconds cannot be used when the field requeue or the field failed is false');
         const milliseconds = delay ?? 0;
         const settlement: LeaseSettlement = requeue ? (failed ? 'reject' : 'requeue') : 'discard';
         return settle(request, vhost, queue, handles, (client, lease) =>
@@ -120,7 +120,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       'POST',
       'queues/:vhost/:queue/extend',
       {
-        about: 'Extends the leases on received messages to `lease_seconds` from now.',
+        about: 'Extends the leases (visibility timeouts) on received messages to `lease_seconds` from now.',
         body: f.object({ handles: handlesField, lease_seconds: leaseField }),
         answers: settled,
       },
