@@ -172,7 +172,7 @@ export class Runner {
     };
     const report = (obstacle: Obstacle | null) => running.isStopping || this.#report(obstacle);
     const held = (alarm: string) =>
-      report(blocked(`publishing is blocked: ${alarm}`, 'check the findings for disk problems (`warren status`)'));
+      report(blocked(`publishing is blocked: ${alarm}`, 'run `warren status` to check for disk problems'));
     const broker = new GuardedBroker(node.broker, compartment);
     const info = { principal, protocol: component, remoteAddress: `${component} ${name}`, clientProperties: {} };
     const events = { pause: nothing, resume: nothing, blocked: held, unblocked: nothing, shutdown: fail };
@@ -264,6 +264,7 @@ export class Runner {
 function hintOf(error: BrokerError): string {
   if (error instanceof ConnectionLimitError)
     return 'pushes, shovels and federation links count as connections: raise the connection limit';
-  if (error.code === 'records-lost') return 'move the stream reader past the lost records';
+  if (error.code === 'records-lost')
+    return 'skip the lost records: pause delivery, then move the saved offset past them with `warren groups reset`';
   return 'delivery resumes automatically once the cause is resolved';
 }

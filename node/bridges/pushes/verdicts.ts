@@ -32,9 +32,9 @@ const none: ReadonlySet<number> = new Set();
 const hints = {
   forbidden: 'change the URL, or add its address to bridges.allow on every node',
   lambda: "AWS Lambda did not run the function; check the function's state and configuration",
-  unreached: 'start the target, or correct the URL',
+  unreached: 'start the HTTP endpoint, or correct the URL',
   unanswered:
-    "check the target's log. If the target needs more time, raise the timeout of the push. If the target is overloaded, lower the concurrency of the push",
+    'check the log of the HTTP endpoint. If the endpoint needs more time, raise the timeout of the push. If the endpoint is overloaded, lower the concurrency of the push',
 };
 
 /** `now`: milliseconds since 1970. */
@@ -82,11 +82,11 @@ function outageHint(status: number): string | null {
   if (status >= 300 && status <= 399) return 'pushes do not follow redirects: use the final URL';
   if ([401, 403, 407].includes(status)) return 'correct the keys or headers that the push uses to authenticate';
   if ([404, 405, 410].includes(status))
-    return 'correct the URL. If the target meant to reject only this message, it must respond with 400 or 500 instead';
+    return 'correct the URL. If the HTTP endpoint meant to reject only this message, it must respond with 400 or 500 instead';
   if (status === 429) return 'lower the rate or the concurrency of the push';
   // From 520 on: Cloudflare's words for a server that it cannot reach.
   const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);
-  return isDown ? 'check the log of the target, or of the proxy in front of it' : null;
+  return isDown ? 'check the log of the HTTP endpoint, or of the proxy in front of it' : null;
 }
 
 /** Returns the positions in `batchItemFailures`, or why all messages have failed. */
@@ -112,7 +112,7 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   if (!Array.isArray(named)) return 'batchItemFailures is not a list';
   const failedIds = new Set(named.map((item) => fieldOf(item, 'itemIdentifier', 'ItemIdentifier')));
   const known = new Set<unknown>(ids);
-  if (![...failedIds].every((id) => known.has(id))) return 'batchItemFailures lists a message that was not sent';
+  if (![...failedIds].every((id) => known.has(id))) return 'batchItemFailures in the response lists an ID that was not in the batch';
   return new Set([...ids.keys()].filter((at) => failedIds.has(ids[at])));
 }
 

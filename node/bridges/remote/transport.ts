@@ -71,7 +71,7 @@ export class Transport {
             ? {
                 state: 'blocked',
                 reason,
-                hint: 'change the URI, or change the bridges.* settings of the nodes to allow this connection',
+                hint: 'correct the URI, or allow its address (bridges.allow) or its TLS files (bridges.tls.folder) on every node',
               }
             : { state: 'down', reason, hint: reconnectHint },
         ),

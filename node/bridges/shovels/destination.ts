@@ -46,11 +46,11 @@ export const blocked = (until: Hindrance['until'], reason: string, hint: string)
   hint,
 });
 const alarmed = (alarm: string) =>
-  blocked('time', `publishing is blocked: ${alarm}`, 'check the findings for disk problems (`warren status`)');
+  blocked('time', `publishing is blocked: ${alarm}`, 'run `warren status` to check for disk problems');
 export const unreachable: Obstacle = {
   state: 'down',
   reason: 'a destination queue is not responding',
-  hint: 'check the findings for node problems (`warren status`); no messages are lost in the meantime',
+  hint: 'run `warren status` to check for node problems; no messages are lost in the meantime',
 };
 
 export const unmeasured: Hindrance = { ...unreachable, until: 'measured' };

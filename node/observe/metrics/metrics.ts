@@ -144,7 +144,7 @@ function writePushes(out: Exposition, bridges: readonly BridgeStatus[]): void {
   const { states, each } = samplesOf(bridges, pushComponent);
   out.gauge(
     'warren_push_state',
-    'Always 1, for each push that this node runs. The state label is starting, running, paused, down or blocked.',
+    'Always 1, for each push (delivery to an HTTP endpoint) that this node runs. The state label is starting, running, paused, down or blocked.',
     states,
   );
   out.counter(
@@ -159,7 +159,7 @@ function writePushes(out: Exposition, bridges: readonly BridgeStatus[]): void {
   );
   out.counter(
     'warren_push_skipped_total',
-    'Records that retention removed before a push delivered them.',
+    'Records that retention removed before a push delivered them to its HTTP endpoint.',
     each('skipped'),
   );
 }
@@ -247,7 +247,7 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
       (state): Sample => [{ state }, nodes.filter((member) => member.state === state).length],
     ),
   ]);
-  out.gauge('warren_shards_moving', 'Shards whose replicas are being moved to other nodes.', [
+  out.gauge('warren_shards_moving', 'Shards (Raft groups) whose replicas are being moved to other nodes.', [
     [{}, status.placements.filter(({ target }) => target !== null).length],
   ]);
   out.counter('warren_elections_begun_total', 'Raft elections that this node started.', [[{}, elections.begun]]);

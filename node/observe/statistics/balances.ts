@@ -99,7 +99,7 @@ const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
   object: { kind: 'cluster', name: 'queues' },
   since: firstAt,
   text: 'More queues have discarded unconsumed messages than can be listed here',
-  cause: `each process lists only the ${lossesListedMax} queues with the most recent losses`,
+  cause: `each Warren process reports only the ${lossesListedMax} queues with the most recent losses`,
   hint: 'use the metric family queue_balance_metrics to find the other queues',
 });
 

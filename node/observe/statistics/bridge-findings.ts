@@ -72,7 +72,7 @@ function findingOfObstacle({ vhost, component, name, state, since, reason, hint 
     kind: isDown ? 'push-target-down' : 'push-blocked',
     object: { kind: 'push', name, vhost },
     since,
-    text: `Push ${name} is not delivering messages: ${isDown ? 'its target is not accepting them' : 'the push is blocked'}`,
+    text: `Push ${name} is not delivering messages: ${isDown ? 'its HTTP endpoint is not accepting them' : 'the push is blocked'}`,
     cause: reason!,
     hint: hint!,
   };
@@ -135,7 +135,7 @@ export const findingOfLinks = (clusterName: string, linksMax: number): Condition
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
   text: `Policies require more than ${count(linksMax, 'federation link')}: links above this limit are not running`,
-  cause: `each federated queue or exchange needs one link per upstream. This finding also appears if the policies of one virtual host use more than ${searchesMax} different upstream sets and upstream patterns in total`,
+  cause: `each federated queue or exchange needs one link per upstream. A second limit also applies: the policies of one virtual host can use at most ${searchesMax} different upstream sets and upstream patterns in total`,
   hint: 'narrow the policy patterns, or raise bridges.links.max on every node',
 });
 

@@ -17,6 +17,8 @@ const dayMilliseconds = 86_400_000;
 /** A certificate that ends sooner is listed. */
 const certificateDays = 14;
 
+const shardCount = (number: number): string => `${count(number, 'shard')} (Raft group${number === 1 ? '' : 's'})`;
+
 /** `isFresh`: this node is in touch with a majority of the nodes. */
 export function conditionsOf(status: ClusterStatus, isFresh: boolean): Condition[] {
   if (status.isRescue) return [...rescueConditions(status), ...diskConditions(status)];
@@ -94,7 +96,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       kind: 'shards-without-majority',
       object: cluster,
       text: `${stuck.length} of ${count(placements.length, 'shard')} cannot accept or deliver messages`,
-      cause: 'the affected shards have no quorum, because too many of their replicas are on unreachable nodes',
+      cause: 'the affected shards (Raft groups that store queues) have no quorum, because too many of their replicas are on unreachable nodes',
       hint: network,
     });
   // A shard without a majority has no leader either. It is reported above, so do not report it twice.
@@ -108,7 +110,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: cluster,
       text: `Requests are blocked because there is no leader for ${leaderless.map((group) => group.name).join(', ')}`,
       cause: causeWithoutLeader(leaderless),
-      hint: 'a leader election takes one or two seconds. If the problem persists, check the other findings and the node logs',
+      hint: 'a leader election takes one or two seconds. If the problem persists, check `warren status` and the node logs',
     });
   const heldBy = (all: ClusterStatus['nodes']) =>
     placements.filter(({ voters }) => all.some(({ node }) => voters.includes(node))).length;
@@ -120,7 +122,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
         object: { kind: 'node', name: node },
         text: `Process ${process.name} of node ${node} cannot be reached`,
         cause: 'the process has exited or is not responding',
-        hint: `the node restarts the process automatically. Until then, one replica is missing from ${count(heldBy([process]), 'shard')}. If the problem persists, check the log of ${node}`,
+        hint: `the node restarts the process automatically. Until then, one replica is missing from ${shardCount(heldBy([process]))}. If the problem persists, check the log of ${node}`,
       });
   for (const [missing, all] of nodesDown) {
     const held = heldBy(all);
@@ -130,7 +132,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: { kind: 'node', name: missing },
       text: `Node ${missing} cannot be reached`,
       cause: 'the Warren process has exited, the machine is down, or the network connection has failed',
-      hint: `start ${missing} if it is not running. Until the node is back, one replica is missing from ${count(held, 'shard')}. If the node is permanently lost, replace it with a new node. Also replace the node if it logs "its data directory is an old copy"`,
+      hint: `start ${missing} if it is not running. Until the node is back, one replica is missing from ${shardCount(held)}. If the node is permanently lost, replace it with a new node. Also replace the node if it logs "its data directory is an old copy"`,
     });
   }
   return found;
@@ -154,8 +156,8 @@ function copyConditions({ clusterName, placements, nodes, replicasWanted }: Clus
       object: { kind: 'cluster', name: clusterName },
       text:
         fewest === 1
-          ? `Messages in ${count(short.length, 'shard')} have only one copy: a single disk failure would lose them`
-          : `Messages in ${count(short.length, 'shard')} have ${fewest} copies instead of ${replicasWanted}`,
+          ? `Messages in ${shardCount(short.length)} have only one copy: a single disk failure would lose them`
+          : `Messages in ${shardCount(short.length)} have ${fewest} copies instead of ${replicasWanted}`,
       cause: isGrowing
         ? 'nodes have joined or the replication factor was raised. Warren is adding replicas to one shard after another'
         : `${replicasWanted} replicas require ${replicasWanted} nodes, but the cluster has only ${members}`,
@@ -175,7 +177,7 @@ function surplusConditions({ clusterName, placements, replication }: ClusterStat
       severity: 'warning',
       kind: 'too-many-replicas',
       object: { kind: 'cluster', name: clusterName },
-      text: `Messages in ${count(larger.length, 'shard')} still have more copies than the replication factor of ${replication}`,
+      text: `Messages in ${shardCount(larger.length)} still have more copies than the replication factor of ${replication}`,
       cause:
         'the replication factor was lowered. A shard removes its extra replicas only when the remaining replicas are reachable and have all the data',
       hint: 'keep all nodes running until the extra replicas have been removed. `warren cluster replication` shows the progress',
@@ -309,7 +311,7 @@ function rescueConditions({ name, groups, placements }: ClusterStatus): Conditio
       kind: 'node-rescue',
       object: { kind: 'node', name },
       text: `Node ${name} is running alone in rescue mode: its data is not replicated`,
-      cause: `the node was started with cluster.rescue${missing === 0 ? '' : `. It has no replica of ${count(missing, 'shard')}`}`,
+      cause: `the node was started with cluster.rescue${missing === 0 ? '' : `. It has no replica of ${shardCount(missing)}`}`,
       hint: 'copy the data to a new cluster with `warren backup` and `warren restore`',
     },
   ];
@@ -341,7 +343,7 @@ function leaveConditions({ blockedLeaves }: ClusterStatus): Condition[] {
       severity: 'warning',
       kind: 'leave-waits',
       object: { kind: 'node', name: node },
-      text: `${name === node ? 'Node' : 'Process'} ${name} cannot leave the cluster yet: its replicas of ${count(shards, 'shard')} cannot be moved to another node`,
+      text: `${name === node ? 'Node' : 'Process'} ${name} cannot leave the cluster yet: its replicas of ${shardCount(shards)} cannot be moved to another node`,
       cause: causes.length === 0 ? 'the replicas must move to a node that is still joining' : causes.join(', '),
       hint: `start any unreachable nodes, and free up space on nodes that are low on disk space. The replicas then move automatically. Keep ${name} running until it has left`,
     };

@@ -39,7 +39,7 @@ export const findingOfStuck = ({ vhost, name }: QueueRecord, { departing = 0, st
   kind: 'queue-with-stuck-dead-letters',
   object: { kind: 'queue', name, vhost },
   since: stuckSince,
-  text: `${count(departing, 'message')} from queue ${name} cannot be delivered to the target queue`,
+  text: `${count(departing, 'dead-lettered or moved message')} from queue ${name} cannot be delivered to the target queue`,
   cause: 'the target queue is full, does not exist, or is not bound yet. Warren keeps the messages and retries',
   hint: `free up space in the target queue, or declare and bind it. To discard the messages, purge queue ${name}`,
 });

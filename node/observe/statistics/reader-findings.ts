@@ -32,7 +32,7 @@ export const findingOfReaders = ({ vhost, name }: QueueRecord, readers: number):
   severity: 'warning',
   kind: 'named-readers-near-limit',
   object: { kind: 'queue', name, vhost },
-  text: `Stream ${name} has ${readers} named readers and will reject new named readers once it reaches the limit of ${streamBounds.placesMax}`,
+  text: `Stream ${name} has ${readers} named readers (consumers with a saved offset) and will reject new named readers once it reaches the limit of ${streamBounds.placesMax}`,
   cause: 'the stream keeps the offset of every named reader, push and shovel until that reader is deleted',
   hint: 'list the readers with "warren streams show", and delete unused readers with "warren groups delete NAME --protocol amqp"',
 });

@@ -31,7 +31,7 @@ export function findingOfProducers(stream: QueueRecord | undefined): Condition |
     object: { kind: 'queue', name, vhost },
     text: `New idempotent Kafka producers are blocked: stream ${name} cannot track any more producers`,
     cause:
-      'too many producers have written to this stream in the last 15 minutes, and the spare producer slots that all streams in its shard share are also in use',
+      'too many producers have written to this stream in the last 15 minutes, and the spare capacity that the stream shares with other streams is also used up',
     hint: 'reuse producers instead of creating a producer for each record, or set enable.idempotence=false in the clients',
   };
 }
@@ -60,7 +60,7 @@ export function findingsOfGaps(
         object,
         text: `Stream ${name} has lost the records at offsets ${listOf(lost)}`,
         cause: 'no node has an intact copy of these records',
-        hint: `readers stop when they reach the gap. To skip the gap, restart them at offset ${lost[0]!.next} (x-stream-offset)`,
+        hint: `consumers stop when they reach the gap. To skip the gap, restart them at offset ${lost[0]!.next} (x-stream-offset)`,
       });
     if (missing.length > 0) {
       const numbers = new Set(missing.flatMap(({ mayHave }) => mayHave));
@@ -71,7 +71,7 @@ export function findingsOfGaps(
         object,
         text: `Node ${self} is missing the records at offsets ${listOf(missing)} of stream ${name}`,
         cause: `the records may exist on ${others.join(', ')}, but this node cannot fetch them at the moment`,
-        hint: `start ${others.join(', ')}. If the disk of a node is permanently lost, replace that node. Readers are then notified of any lost records`,
+        hint: `start ${others.join(', ')}. If the disk of a node is permanently lost, replace that node. Consumers are then notified of any lost records`,
       });
     }
   }

@@ -50,8 +50,8 @@ const notListed: Condition = {
   severity: 'warning',
   kind: 'topics-not-listed',
   object: { kind: 'cluster', name: 'topics' },
-  text: `More than ${listedMax} topics have findings`,
-  cause: `only the first ${listedMax} topics are listed. The other topics appear as you resolve these findings`,
+  text: `More than ${listedMax} topics have problems`,
+  cause: `only the first ${listedMax} topics are listed. The other topics appear as you resolve these problems`,
   hint: 'run "warren topics" to see the retention of all topics',
 };
 
@@ -80,7 +80,7 @@ function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
     object: objectOf(topic),
     text: `Topic ${name} is missing partition ${missing}, so Kafka clients cannot see ${count(hidden, 'higher-numbered partition')}`,
     cause: isUnbound
-      ? `stream ${stream.name} is not bound as a partition`
+      ? `stream ${stream.name} should store this partition, but is not bound to the topic's exchange`
       : `the stream for this partition was deleted or never created. The next existing stream is ${partitions[missing]!.stream.name}`,
     hint: isUnbound
       ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
@@ -108,6 +108,6 @@ function adjustmentOf(topic: TopicState): Condition | null {
     object: objectOf(topic),
     text: `Topic ${name} and the streams that store its partitions had different retention limits: the longer limits now apply`,
     cause: changed === '' ? 'the upgrade applied the topic settings to the streams' : `the upgrade set ${changed}`,
-    hint: 'check the retention of the topic. To clear this finding, set any topic setting with "warren topics change", even to its current value',
+    hint: 'check the retention of the topic. To clear this warning, set any topic setting with "warren topics change", even to its current value',
   };
 }

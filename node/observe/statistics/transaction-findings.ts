@@ -23,7 +23,7 @@ function findingOf({ vhost, state, since, transaction: { id, deadline } }: Unfin
       kind: 'transaction-not-ending',
       text: `The transaction of producer ${id} is still ${state}, so the producer cannot begin a new transaction`,
       cause: 'a partition or consumer group in the transaction has not recorded the commit or abort yet',
-      hint: 'start any nodes that are down, and check the findings about shards. The transaction then completes automatically',
+      hint: 'start any nodes that are down, and run `warren status` to check for quorum problems. The transaction then completes automatically',
     };
   const left = count(Math.max(0, Math.ceil((deadline - now) / 1000)), 'second');
   return {

@@ -139,7 +139,7 @@ function unavailable({ members, online }: Queue): Diagnosis {
   const [headline, advice] =
     gone.length === 0
       ? [
-          "Unavailable: the queue's shard has no leader",
+          "Unavailable: the queue's shard (Raft group) has no leader",
           'Electing a leader takes a few seconds. Publishers are blocked until then.',
         ]
       : [

@@ -50,7 +50,7 @@ export function ExchangePage({ route }: { route: Route }) {
         ${!isDefault && !name.startsWith('amq.') && html`<button class="btn danger" onClick=${() => removeExchange(path, exchange, why === null ? rows.length : null)}>Delete…</button>`}</div></div>
       <p class="muted">${describe(exchange)}</p></div>
     ${isOfSns && html`<p class="panel pad">This exchange is an SNS topic. Its HTTP subscriptions are listed under <a href=${linkTo('pushes')}>Pushes</a>.</p>`}
-    ${exchange.topic !== undefined && html`<p class="panel pad">This exchange routes messages to the partitions of <a href=${linkTo('topics', vhost, exchange.topic)}>topic ${shown}</a>. The topic page shows the rates and readers for all protocols.</p>`}
+    ${exchange.topic !== undefined && html`<p class="panel pad">This exchange routes messages to the partitions of <a href=${linkTo('topics', vhost, exchange.topic)}>topic ${shown}</a>. The topic page shows the rates and consumers for all protocols.</p>`}
     ${
       routes &&
       why === null &&

@@ -33,16 +33,16 @@ function headlineOf(cluster: ClusterView): string {
   const lost = placements.filter((placement) => spareOf(cluster, placement) < 0).length;
   const gone = nodes.filter(({ up }) => !up).map(({ name }) => name);
   if (lost === 0)
-    return placements.length === 1 ? 'The shard has a quorum' : `All ${placements.length} shards have a quorum`;
+    return placements.length === 1 ? 'The shard (Raft group) has a quorum' : `All ${placements.length} shards (Raft groups) have a quorum`;
   const what =
-    lost === placements.length ? 'No shard has a quorum' : `No quorum in ${lost} of ${placements.length} shards`;
+    lost === placements.length ? 'No shard (Raft group) has a quorum' : `No quorum in ${lost} of ${placements.length} shards (Raft groups)`;
   return `${what}: ${unreachable(gone)}`;
 }
 
 function adviceOf(cluster: ClusterView): string {
   const spare = Math.min(...cluster.placements.map((placement) => spareOf(cluster, placement)));
   if (spare < 0)
-    return 'Publishing to queues in these shards is blocked. It resumes automatically when enough nodes are back up.';
+    return 'Publishing is blocked for the queues stored in shards without a quorum. It resumes automatically when enough nodes are back up.';
   if (spare === 0)
     return cluster.nodes.length === 1
       ? 'The cluster has one node. If this node fails, all queues become unavailable.'

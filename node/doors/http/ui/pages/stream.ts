@@ -121,10 +121,10 @@ function problemOf(reader: StreamReader, published: Known<number>): string | nul
   const { connection, behind, ack_rate: reads } = reader;
   if (!behind || reader.push !== undefined || isShovelReader(reader)) return null;
   if (connection === null)
-    return `Reader ${nameOf(reader)} is not connected and is ${counted(behind, 'record')} behind.`;
+    return `Consumer ${nameOf(reader)} is not connected and is ${counted(behind, 'record')} behind.`;
   if (typeof published !== 'number' || typeof reads !== 'number') return null;
   if (reads >= published || behind < published * behindSeconds) return null;
-  return `Reader ${nameOf(reader)} is falling behind: it reads ${rate(reads)} records/s, but publishers write ${rate(published)} records/s.`;
+  return `Consumer ${nameOf(reader)} is falling behind: it reads ${rate(reads)} records/s, but publishers write ${rate(published)} records/s.`;
 }
 
 function Readers({ readers }: { readers: readonly StreamReader[] }) {
@@ -179,7 +179,7 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
 
 function Deletion({ path, stream: { name, messages, topic = name } }: { path: string; stream: Queue }) {
   const shown = visibleName(name);
-  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all readers of the stream will stop.${topic === name ? '' : ` Kafka clients will no longer see the higher-numbered partitions of topic ${visibleName(topic)}.`}`;
+  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all consumers of the stream will stop.${topic === name ? '' : ` Kafka clients will no longer see the higher-numbered partitions of topic ${visibleName(topic)}.`}`;
   const run = async () => {
     await remove(path);
     go(linkTo('topics'));

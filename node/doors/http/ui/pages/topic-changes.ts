@@ -121,8 +121,8 @@ export function deleteTopic(topic: Topic): void {
     const loss = lost === null ? 'All records' : counted(lost, 'record');
     const text =
       lost === 0
-        ? 'The topic is empty. All readers of the topic will stop.'
-        : `${loss} will be permanently deleted, and all readers of the topic will stop.`;
+        ? 'The topic is empty. All consumers of the topic will stop.'
+        : `${loss} will be permanently deleted, and all consumers of the topic will stop.`;
     ask({ title: `Delete topic ${shown}?`, text, name, button: 'Delete topic', isDanger: true, run });
   };
   // The page may be paused, so its figures may be old.

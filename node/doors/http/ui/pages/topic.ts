@@ -42,7 +42,7 @@ export function TopicPage({ route }: { route: Route }) {
         ${stream && html`<button class="btn" onClick=${() => publishRecord(vhost, topic, partition, stream.name)}>Publish…</button>`}
         <button class="btn" onClick=${() => changeRetention(topic)}>Change retention…</button>
         ${!topic.plain && html`<button class="btn" onClick=${() => addPartitions(topic)}>Add partitions…</button>`}</div></div>
-      <p class="muted">Virtual host ${vhost}, ${topic.plain ? 'a plain stream' : counted(topic.partitions, 'partition')}</p></div>
+      <p class="muted">Virtual host ${vhost}, ${topic.plain ? 'a single stream' : counted(topic.partitions, 'partition')}</p></div>
     <${FindingsOfTopic} vhost=${vhost} name=${topic.name} />
     <${HeldRecords} topic=${topic} />
     <${Summary} topic=${topic} at=${answer.at} />
@@ -63,9 +63,9 @@ function headlineOf({ records, readers, readers_complete: isComplete }: ShownTop
     const { lag, lag_max: most } = slowest;
     return `${readerName(slowest)} is ${lagText(lag, most)} ${most === 1 ? 'record' : 'records'} behind`;
   }
-  if (!isComplete || readers.some(({ lag }) => lag === null)) return 'The lag of some readers is unknown';
-  if (slowest !== undefined) return readers.length === 1 ? 'The reader is up to date' : 'All readers are up to date';
-  return records === 0 ? 'The topic is empty' : 'This topic has no readers';
+  if (!isComplete || readers.some(({ lag }) => lag === null)) return 'The lag of some consumers is unknown';
+  if (slowest !== undefined) return readers.length === 1 ? 'No consumer is behind' : 'All consumers are up to date';
+  return records === 0 ? 'The topic is empty' : 'This topic has no consumers';
 }
 
 function Summary({ topic, at }: { topic: ShownTopic; at: number }) {
