@@ -130,7 +130,7 @@ function ofStreams(): (Condition | null)[] {
 
 function ofBridges(): (Condition | null)[] {
   const statuses = [
-    { state: 'down', hint: 'start the target, or correct the URL' },
+    { state: 'down', hint: 'start the HTTP endpoint, or correct the URL' },
     { state: 'blocked', hint: 'give its user the permission to read the queue' },
     { state: 'running', failedInRow: 25, lastAnswer: { at: 0 }, skipped: 300, skippedAt: 0 },
     {

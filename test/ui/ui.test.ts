@@ -48,7 +48,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await signIn(page, 'guest', 'wrong');
     await page.getByRole('alert').getByText('Incorrect username or password').waitFor();
     await signIn(page);
-    await page.getByRole('heading', { name: 'All 12 shards have a quorum' }).waitFor();
+    await page.getByRole('heading', { name: 'All 12 shards (Raft groups) have a quorum' }).waitFor();
     // Every protocol of every node.
     for (const protocol of ['amqp', 'http'])
       await until(async () => (await page.getByText(new RegExp(`^${protocol} 127\\.0\\.0\\.1:\\d+$`)).count()) === 3);

@@ -103,7 +103,7 @@ it('says why a process cannot leave, and what to do', () => {
     {
       kind: 'leave-waits',
       object: { kind: 'node', name: 'n1' },
-      text: 'Process n1/2 cannot leave the cluster yet: its replicas of 3 shards cannot be moved to another node',
+      text: 'Process n1/2 cannot leave the cluster yet: its replicas of 3 shards (Raft groups) cannot be moved to another node',
       cause: 'node n1 cannot be reached, node n4 is low on disk space',
     },
   ]);

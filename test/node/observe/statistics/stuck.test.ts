@@ -37,7 +37,7 @@ it('are a finding that names their queue and the way out', () => {
     false,
   ]);
   expect(findingOfStuck({ vhost: '/', name: 'work' } as QueueRecord, depth)).toMatchObject({
-    text: '1500 messages from queue work cannot be delivered to the target queue',
+    text: '1500 dead-lettered or moved messages from queue work cannot be delivered to the target queue',
     hint: expect.stringContaining('free up space'),
   });
 });
