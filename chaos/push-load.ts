@@ -94,7 +94,8 @@ export class PushLoad implements Load {
     }
     let incomplete = this.#handlers.find(({ trouble }) => trouble !== null)?.trouble ?? null;
     if (signal?.aborted) incomplete ??= 'the run was interrupted before all remaining messages were consumed';
-    if (!this.#hasAllDeadLetters) incomplete ??= 'the dead letters from failed HTTP deliveries (pushes) could not be read';
+    if (!this.#hasAllDeadLetters)
+      incomplete ??= 'the dead letters from failed HTTP deliveries (pushes) could not be read';
     await this.stop();
     if (incomplete === null) judge.finish();
     const { counts: pushes, violations } = judge;

@@ -283,7 +283,8 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       delete: {
         words: 'GROUP',
-        about: 'deletes a group with no members, or a disconnected named reader (an AMQP stream consumer with a stored offset). The offsets are deleted too',
+        about:
+          'deletes a group with no members, or a disconnected named reader (an AMQP stream consumer with a stored offset). The offsets are deleted too',
         flags: { vhost, protocol: groupProtocol },
       },
     },

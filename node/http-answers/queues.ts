@@ -36,7 +36,12 @@ export const StreamReader = v.object({
     v.nullable(text),
     "The consumer's connection. Null if the consumer is disconnected; the stream still stores its offset.",
   ),
-  push: v.optional(about(text, 'If the consumer is a push (delivery to an HTTP endpoint), the name of the push. A push has no connection.')),
+  push: v.optional(
+    about(
+      text,
+      'If the consumer is a push (delivery to an HTTP endpoint), the name of the push. A push has no connection.',
+    ),
+  ),
   ...optional({ channel: integer, client: v.nullable(text), user: text, node: text, ack_rate: v.nullable(number) }),
 });
 export type StreamReader = Shape<typeof StreamReader>;
@@ -144,7 +149,10 @@ export const Queue = v.object({
       'The number of messages received, currently stored and removed. Omitted when queues are listed.',
     ),
     consumer_details: about(v.array(Consumer), "The queue's consumers. Omitted when queues are listed."),
-    readers: about(v.array(StreamReader), 'For a stream, its consumers, slowest first. Omitted when queues are listed.'),
+    readers: about(
+      v.array(StreamReader),
+      'For a stream, its consumers, slowest first. Omitted when queues are listed.',
+    ),
     groups: about(
       v.array(StreamGroup),
       'For a stream, its consumer groups, slowest first. Omitted when queues are listed.',

@@ -25,7 +25,10 @@ export type ListedTopic = Shape<typeof ListedTopic>;
 
 export const TopicReader = v.object({
   protocol,
-  name: about(text, 'The name of the consumer group, or the tag of an AMQP consumer with a stored offset. For other consumers, the name of the connection.'),
+  name: about(
+    text,
+    'The name of the consumer group, or the tag of an AMQP consumer with a stored offset. For other consumers, the name of the connection.',
+  ),
   partitions: known,
   lag: known,
   lag_max: about(known, lagMax),
@@ -40,7 +43,10 @@ export const TopicReader = v.object({
       integer,
       'For a Redis consumer group, the number of entries that were delivered but not acknowledged.',
     ),
-    push: about(text, 'If the consumer is a push (delivery to an HTTP endpoint), the name of the push. A push has no connection.'),
+    push: about(
+      text,
+      'If the consumer is a push (delivery to an HTTP endpoint), the name of the push. A push has no connection.',
+    ),
     // Only a reader by AMQP has these, which are null while it is away.
     ...{ connection: v.nullable(text), client: v.nullable(text) },
   }),

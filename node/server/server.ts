@@ -180,10 +180,16 @@ class Server implements NodeServer {
     while (this.#phase === 'running') {
       const refused = await this.#parts!.leaveSelf();
       if (refused !== null && refused !== this.#cannotLeave)
-        log.warn({ reason: refused }, 'the node has more processes than node.processes allows, but this process must run until it can transfer its replicas');
+        log.warn(
+          { reason: refused },
+          'the node has more processes than node.processes allows, but this process must run until it can transfer its replicas',
+        );
       this.#cannotLeave = refused;
       this.#report();
-      if (refused === null) return log.info('the node has more processes than node.processes allows, so this process will transfer its replicas and exit');
+      if (refused === null)
+        return log.info(
+          'the node has more processes than node.processes allows, so this process will transfer its replicas and exit',
+        );
       await sleep(leaveMilliseconds);
     }
   }

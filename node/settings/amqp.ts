@@ -53,13 +53,13 @@ export const amqpSettings = {
     '',
     /^[^\0]{0,1024}$/,
     'at most 1024 characters',
-    "If set, anonymous AMQP logins succeed only while amqp.anonymous.user has this password. If empty, that user's password is not checked.",
+    'If set, anonymous AMQP logins succeed only while their user (amqp.anonymous.user, or else guest) has this password. If empty, the password of amqp.anonymous.user is not checked.',
   ),
   'amqp.anonymous.password.file': path('', 'A file that contains the value of amqp.anonymous.password.'),
   'amqp.anonymous.guest': choice(
     'on',
     ['on', 'off'],
-    'If on, anonymous AMQP 1.0 clients are treated as if they had logged in as guest with the password guest. Applies only when amqp.anonymous.user is empty.',
+    'If on, anonymous AMQP 1.0 clients log in as guest, with amqp.anonymous.password or else the password guest. Applies only when amqp.anonymous.user is empty.',
   ),
   'amqp.failover.list': choice(
     'auto',
@@ -266,7 +266,7 @@ export const amqpSettings = {
     0,
     0,
     2 ** 31 - 1,
-    'If a consumer of a durable queue leaves a message unacknowledged for longer than this, the consumer is cancelled and the message is requeued. 0 disables the timeout; x-consumer-timeout overrides this setting.',
+    'If a consumer of a durable queue leaves a message unacknowledged for longer than this, the consumer is cancelled and the message is requeued. 0 disables the timeout; x-consumer-timeout overrides this setting. Auto-delete and exclusive queues are exempt.',
   ),
   'get.letters.milliseconds': integer(
     100,

@@ -34,7 +34,7 @@ export const redisSettings = {
     1_800_000,
     0,
     86_400_000,
-    'How long a Redis worker may leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements or read stream entries. If amqp.send.timeout.milliseconds is longer, that timeout applies instead.',
+    'How long a Redis worker may leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements or read stream entries. If amqp.send.timeout.milliseconds is longer, that timeout applies instead. If it is 0, neither timeout applies.',
   ),
   'redis.drain.milliseconds': integer(
     60_000,

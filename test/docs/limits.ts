@@ -131,7 +131,10 @@ const ofStreams = [
 ];
 
 const ofPushes = [
-  set('[Pushes](../guides/pushes.md) per cluster; each also counts as a parameter of its virtual host', 'bridges.max'),
+  set(
+    '[Pushes](../guides/pushes.md), shovels and federation upstreams per cluster, in total; each also counts as a parameter of its virtual host',
+    'bridges.max',
+  ),
   fixed('Push name, in bytes', pushBounds.nameBytes),
   fixed('Target URL', sizeText(pushBounds.urlBytes)),
   fixed('Total size of the headers, as JSON', sizeText(pushBounds.headersBytes)),

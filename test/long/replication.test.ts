@@ -75,7 +75,9 @@ test('five nodes with the replication raised to 5 lose two, and no message; then
   await expect.poll(findings).toContain('could-survive-more');
   expect(await kafkaFactors()).toEqual([3]);
 
-  expect(await said('cluster replication 5 --wait 2m')).toBe('replication 5: every shard (Raft group) has 5 replicas\n');
+  expect(await said('cluster replication 5 --wait 2m')).toBe(
+    'replication 5: every shard (Raft group) has 5 replicas\n',
+  );
   expect(await said('cluster status')).toContain('on 5 nodes each\nreplication 5');
   expect(await kafkaFactors()).toEqual([5]);
   await expect.poll(findings).not.toContain('could-survive-more');
@@ -98,7 +100,9 @@ test('five nodes with the replication raised to 5 lose two, and no message; then
   lost[1]!.start();
   await cluster().waitHealthy(lost);
   expect(lost[1]!.output(1_000)).toContain('the replication setting is ignored');
-  expect(await said('cluster replication 3 --wait 2m')).toBe('replication 3: every shard (Raft group) has 3 replicas\n');
+  expect(await said('cluster replication 3 --wait 2m')).toBe(
+    'replication 3: every shard (Raft group) has 3 replicas\n',
+  );
   expect(await kafkaFactors()).toEqual([3]);
   await write('lowered');
   await expectRecords();

@@ -112,7 +112,8 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   if (!Array.isArray(named)) return 'batchItemFailures is not a list';
   const failedIds = new Set(named.map((item) => fieldOf(item, 'itemIdentifier', 'ItemIdentifier')));
   const known = new Set<unknown>(ids);
-  if (![...failedIds].every((id) => known.has(id))) return 'batchItemFailures in the response lists an ID that was not in the batch';
+  if (![...failedIds].every((id) => known.has(id)))
+    return 'batchItemFailures in the response lists an ID that was not in the batch';
   return new Set([...ids.keys()].filter((at) => failedIds.has(ids[at])));
 }
 

@@ -85,7 +85,9 @@ export const cluster: Programs = {
 function replicationText({ replication, replicas, shards, pending }: Replication): string {
   const each = countOf(replicas, 'replica');
   const progress =
-    pending === 0 ? `every shard (Raft group) has ${each}` : `${pending} of ${countOf(shards, 'shard')} (Raft groups) not yet changed to ${each}`;
+    pending === 0
+      ? `every shard (Raft group) has ${each}`
+      : `${pending} of ${countOf(shards, 'shard')} (Raft groups) not yet changed to ${each}`;
   return `replication ${replication}: ${progress}${replicas < replication ? '; add nodes to get more replicas' : ''}`;
 }
 
@@ -143,7 +145,9 @@ export function statusText(view: ClusterView): string {
   const head = ['node', 'name', 'state', 'up', 'leaders', 'replicas', 'peers', 'amqp', 'http'];
   lines.push(...tableLines([[...head, ...(hasZones(view) ? ['zone'] : []), ...others], ...rows]), '');
   const sizes = [...new Set(placements.map(({ voters }) => voters.length))].sort((a, b) => a - b);
-  lines.push(`${placements.length} shards (Raft groups), on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`);
+  lines.push(
+    `${placements.length} shards (Raft groups), on ${sizes.join(' or ')} ${sizes.at(-1) === 1 ? 'node' : 'nodes'} each`,
+  );
   if (view.replication !== undefined) lines.push(`replication ${view.replication}`);
   for (const { group, voters, target } of placements) {
     if (target === null) continue;

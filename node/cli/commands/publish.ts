@@ -90,7 +90,8 @@ async function targetOf(call: Call, properties: Record<string, unknown>): Promis
     };
   };
   const nowhere = (routingKey: string) => {
-    if (isPartitioned) return `partition ${routingKey} of topic '${name}' cannot receive records, because its binding is missing. Use "warren bindings add" to bind the partition's stream to exchange '${name}'`;
+    if (isPartitioned)
+      return `partition ${routingKey} of topic '${name}' cannot receive records, because its binding is missing. Use "warren bindings add" to bind the partition's stream to exchange '${name}'`;
     return exchange === ''
       ? `queue '${name}' does not exist`
       : `exchange '${exchange}' has no binding that matches routing key '${name}'`;

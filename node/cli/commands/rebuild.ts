@@ -7,7 +7,9 @@ export const rebuild: Programs = {
   '': async ({ api, words: [name = ''], isJson, printer }) => {
     const number = /^(?:shard-)?([0-9]{1,10})$/.exec(name)?.[1];
     if (name !== 'meta' && number === undefined)
-      throw usageError(`rebuild "${name}": GROUP must be meta, a shard name such as shard-1, or a Raft group number. "warren health" shows which Raft group has halted`);
+      throw usageError(
+        `rebuild "${name}": GROUP must be meta, a shard name such as shard-1, or a Raft group number. "warren health" shows which Raft group has halted`,
+      );
     const node = await api('named');
     const answer = await node.answer(`/groups/${number === undefined ? 0 : Number(number)}/rebuild`, {
       method: 'POST',

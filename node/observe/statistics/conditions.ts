@@ -96,7 +96,8 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       kind: 'shards-without-majority',
       object: cluster,
       text: `${stuck.length} of ${count(placements.length, 'shard')} cannot accept or deliver messages`,
-      cause: 'the affected shards (Raft groups that store queues) have no quorum, because too many of their replicas are on unreachable nodes',
+      cause:
+        'the affected shards (Raft groups that store queues) have no quorum, because too many of their replicas are on unreachable nodes',
       hint: network,
     });
   // A shard without a majority has no leader either. It is reported above, so do not report it twice.

@@ -118,7 +118,8 @@ function findStanding(
     if (status !== undefined) return { node: nameOf(node), ...status };
   }
   const hint = 'if this persists, check `warren status` for problems with the nodes';
-  if (queue === null) return { state: 'unknown', reason: 'no node reports running this shovel or federation link', hint };
+  if (queue === null)
+    return { state: 'unknown', reason: 'no node reports running this shovel or federation link', hint };
   const silence = missing.find(({ node }) => node === leader)?.reason;
   const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =

@@ -56,7 +56,10 @@ export function groupRoutes(context: Context): Route[] {
     route(
       'GET',
       'consumer-groups/:vhost',
-      listing('Lists the consumer groups and named readers (AMQP stream consumers with stored offsets) in a virtual host.', ListedGroup),
+      listing(
+        'Lists the consumer groups and named readers (AMQP stream consumers with stored offsets) in a virtual host.',
+        ListedGroup,
+      ),
       (request, { vhost }) => listed(request, only(context.admin.vhost(vhost))),
     ),
     route(
@@ -80,7 +83,8 @@ export function groupRoutes(context: Context): Route[] {
       'DELETE',
       'consumer-groups/:vhost/:group',
       {
-        about: 'Deletes a consumer group that has no members, or a named reader (an AMQP stream consumer with a stored offset). Its offsets are also deleted.',
+        about:
+          'Deletes a consumer group that has no members, or a named reader (an AMQP stream consumer with a stored offset). Its offsets are also deleted.',
         query: { protocol },
         answers: whenDone,
       },
@@ -243,9 +247,14 @@ async function moveGroup(
     const ofReader = await partsOfReader(context, name, read);
     const isReader = ofReader.length > 0;
     if (isReader && found)
-      throw badRequest(`'${name}' is both a consumer group and a named AMQP reader (stream consumer): set protocol to kafka or amqp`);
+      throw badRequest(
+        `'${name}' is both a consumer group and a named AMQP reader (stream consumer): set protocol to kafka or amqp`,
+      );
     if (!isReader && protocol === 'amqp')
-      throw new BrokerError('not-found', `no named reader '${name}' (AMQP stream consumer) has a stored offset in the selected streams`);
+      throw new BrokerError(
+        'not-found',
+        `no named reader '${name}' (AMQP stream consumer) has a stored offset in the selected streams`,
+      );
     const other = isReader || found || protocol === 'kafka' ? null : await ofRedis(context, vhost, name);
     if (other !== null) throw other;
     if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);
@@ -297,7 +306,11 @@ async function deleteReader(
   });
   const moves = (await partsOfReader(context, name, partitions)).map(({ place }) => ({ place, offset: null }));
   if (moves.length > 0) await context.admin.moveReader(name, moves);
-  else if (wanted === 'amqp') throw new BrokerError('not-found', `no named reader '${name}' (AMQP stream consumer with a stored offset) in vhost '${vhost}'`);
+  else if (wanted === 'amqp')
+    throw new BrokerError(
+      'not-found',
+      `no named reader '${name}' (AMQP stream consumer with a stored offset) in vhost '${vhost}'`,
+    );
   return moves.length > 0;
 }
 

@@ -130,7 +130,10 @@ export function deadLetterRoutes(context: Context): Route[] {
           throw new BrokerError('not-authorised', `you have no permissions in vhost '${vhost}'`);
         const status = await context.admin.queueStatus(record);
         if (status === undefined)
-          throw new BrokerError('unavailable', `the shard (Raft group) that stores queue '${queue}' is not responding: try again`);
+          throw new BrokerError(
+            'unavailable',
+            `the shard (Raft group) that stores queue '${queue}' is not responding: try again`,
+          );
         if (status.redrive === undefined)
           throw new BrokerError('not-found', `no redrive has been started for queue '${queue}'`);
         return ok(describeRedrive(status.redrive));

@@ -67,7 +67,7 @@ export function healthRoutes(context: Context): Route[] {
       'GET',
       'health/checks/:check',
       checking(
-        "Runs the RabbitMQ health check with this name. Returns 200, or 503 with the reason and the problems detected on the node.",
+        'Runs the RabbitMQ health check with this name. Returns 200, or 503 with the reason and the problems detected on the node.',
       ),
       (_, { check }) => answer(checkHealth(context, [check])),
     ),

@@ -35,8 +35,11 @@ export function pushRoutes(context: Context): Route[] {
       return done;
     });
   return [
-    route('GET', 'pushes', pushList('Lists all [pushes](../guides/pushes.md) and their status. A push sends messages to an HTTP endpoint.'), (request) =>
-      listed(request, {}),
+    route(
+      'GET',
+      'pushes',
+      pushList('Lists all [pushes](../guides/pushes.md) and their status. A push sends messages to an HTTP endpoint.'),
+      (request) => listed(request, {}),
     ),
     route('GET', 'pushes/:vhost', pushList('Lists the HTTP pushes in a virtual host.'), (request, { vhost }) =>
       listed(request, { vhost: admin.vhost(vhost) }),

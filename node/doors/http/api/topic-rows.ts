@@ -20,12 +20,18 @@ const streamsAtOnce = 100;
 export const topicQuery = {
   streams_from: f.optional(f.about(f.digits(9), 'The first partition to include in `streams`.'), 0),
   streams_count: f.optional(f.digits(9)),
-  readers: f.about(f.queryFlag, "If true, includes the topic's consumers and consumer groups from all protocols, with their lag."),
-  history: f.about(f.queryFlag, 'If true, includes recent message rates and the lag of the slowest consumer or consumer group.'),
+  readers: f.about(
+    f.queryFlag,
+    "If true, includes the topic's consumers and consumer groups from all protocols, with their lag.",
+  ),
+  history: f.about(
+    f.queryFlag,
+    'If true, includes recent message rates and the lag of the slowest consumer or consumer group.',
+  ),
   reader: f.optional(
     f.about(
       f.text,
-      "The consumer or consumer group whose lag `history` reports: `kafka:NAME`, `amqp:NAME` or `redis:NAME`. The default is the slowest one.",
+      'The consumer or consumer group whose lag `history` reports: `kafka:NAME`, `amqp:NAME` or `redis:NAME`. The default is the slowest one.',
     ),
   ),
 };

@@ -72,7 +72,8 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       'POST',
       'queues/:vhost/:queue/receive',
       {
-        about: '[Receives](../protocols/http.md#receive) messages and leases them to the caller, which hides them from other consumers for `lease_seconds`.',
+        about:
+          '[Receives](../protocols/http.md#receive) messages and leases them to the caller, which hides them from other consumers for `lease_seconds`.',
         body: receiveBody,
         answers: { 200: Received, 204: null },
         otherType: '*/*',

@@ -33,9 +33,13 @@ function headlineOf(cluster: ClusterView): string {
   const lost = placements.filter((placement) => spareOf(cluster, placement) < 0).length;
   const gone = nodes.filter(({ up }) => !up).map(({ name }) => name);
   if (lost === 0)
-    return placements.length === 1 ? 'The shard (Raft group) has a quorum' : `All ${placements.length} shards (Raft groups) have a quorum`;
+    return placements.length === 1
+      ? 'The shard (Raft group) has a quorum'
+      : `All ${placements.length} shards (Raft groups) have a quorum`;
   const what =
-    lost === placements.length ? 'No shard (Raft group) has a quorum' : `No quorum in ${lost} of ${placements.length} shards (Raft groups)`;
+    lost === placements.length
+      ? 'No shard (Raft group) has a quorum'
+      : `No quorum in ${lost} of ${placements.length} shards (Raft groups)`;
   return `${what}: ${unreachable(gone)}`;
 }
 
