@@ -153,7 +153,7 @@ export class Accounts implements Logins {
     for (;;) {
       const record = this.#context.access().user(name);
       const checking = this.#check(name, password, remoteAddress, record);
-      if (checking === null) return { ok: false, error: tooMany(`different passwords for user '${name}'`) };
+      if (checking === null) return { ok: false, error: tooMany(`login attempts for user '${name}'`) };
       const isRight = await checking;
       const now = this.#context.access().user(name);
       // The password was changed during the comparison, so compare again.

@@ -79,6 +79,6 @@ export async function sealBridgesAnew(
   }
   log.info(
     { sealed },
-    'the secrets of all upstreams, shovels and pushes are encrypted with the current cluster.secret',
+    'the secrets of all federation upstreams, shovels and HTTP pushes are encrypted with the current cluster.secret',
   );
 }

@@ -17,7 +17,7 @@ export interface CheckedJob extends StreamsJob {
 
 export const fullRestoreRuns = () =>
   new BackupProblem(
-    `a full restore into this cluster is unfinished and would restore these messages again: run that restore command again first. To abandon the full restore, ${givingUp}`,
+    `a full restore into this cluster is unfinished and would later duplicate the messages that you restore now: finish the full restore first by running its command again. To abandon the full restore, ${givingUp}`,
   );
 
 const notEmpty = (occupied: string) =>
@@ -64,7 +64,7 @@ export async function checkEmpty(
   const misnumbered = findMisnumbered(choice.early, here);
   if (misnumbered !== null)
     throw new BackupProblem(
-      `vhost '${misnumbered}' has an account number that belongs to a different vhost in the backup, so SQS URLs would point to the wrong queues: delete the vhost first`,
+      `vhost '${misnumbered}' has an SQS account number that belongs to a different vhost in the backup, so SQS URLs would point to the wrong queues: delete the vhost first`,
     );
   checkSettings(findDifferent(choice.early, here, false), 'delete it first');
   return null;

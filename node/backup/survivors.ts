@@ -155,7 +155,7 @@ class JoinedSource implements Source {
   async doubts(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]> {
     const ofMetadata = this.#doubtful.get(metadataGroup);
     const doubts =
-      ofMetadata === undefined ? [] : [`the metadata may be missing its latest changes, because ${ofMetadata}`];
+      ofMetadata === undefined ? [] : [`the definitions (queues, bindings, users and so on) may be missing their latest changes, because ${ofMetadata}`];
     const queuesIn = Map.groupBy(rowsOf(rows, 'queue'), ({ group }) => group);
     for (const group of this.#newest.cluster.groups) {
       const [chosen, why, queues = []] = [this.#chosen.get(group), this.#doubtful.get(group), queuesIn.get(group)];
@@ -172,7 +172,7 @@ class JoinedSource implements Source {
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
           doubts.push(
-            `${describeQueue(row)} is newer than every surviving replica of its shard, so its messages may be missing`,
+            `${describeQueue(row)} is newer than every surviving replica of the Raft group that stored it, so its messages may be missing`,
           );
     }
     for (const row of rowsOf(rows, 'bridge'))
@@ -184,7 +184,7 @@ class JoinedSource implements Source {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `dead letters and delayed messages that were routed by the older bindings of ${one.name} may be missing: ${count}. To recover these messages, take a separate backup of only ${one.name}. That backup uses the queues and bindings of that node`,
+          `some dead letters and delayed messages may be missing, because they were routed by the older bindings of ${one.name}, which differ from the bindings in this backup. Messages affected: ${count}. To recover these messages, take a separate backup of only ${one.name}, which uses that node's queues and bindings`,
         );
     }
     return doubts;

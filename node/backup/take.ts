@@ -232,7 +232,7 @@ async function copyStreams(
     const savedEnd = earlier.at(-1)?.end ?? 0;
     if (isOfRescue && savedEnd > next)
       missing.push(
-        `${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: that backup has newer records, so restore the stream from that backup`,
+        `the surviving copy of ${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: that backup has newer records, so restore the stream from that backup`,
       );
     streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };

@@ -29,7 +29,7 @@ export async function createLog(
     settings['log.format'] === 'json' ? withoutHidden : await createPrettifier(process.stdout.isTTY === true);
   const dropped = (lines: number) =>
     shape(
-      `${JSON.stringify({ level: 40, time: Date.now(), ...base, lines, msg: 'log lines were dropped, because the reader of the log was too slow' })}\n`,
+      `${JSON.stringify({ level: 40, time: Date.now(), ...base, lines, msg: 'log lines were dropped, because the program that reads standard output was too slow' })}\n`,
     );
   const out = destination ?? openOutput(1, { waitingBytesMax: settings['log.waiting.bytes'], dropped });
   return pino({ level: settings['log.level'], base, redact }, { write: (line: string) => out.write(shape(line)) });

@@ -52,7 +52,7 @@ const queueRules: readonly (Note & { readonly selects: (queue: QueueRow) => bool
   {
     selects: (queue) => !isMqttSession(queue) && queue.type !== 'stream' && (dropsBursts(queue) || hasExpiry(queue)),
     what: 'The migration moves messages in bursts and restarts their time to live. This affects these queues, which have a TTL, an expiry or a length limit',
-    step: 'If these queues must not drop messages, remove the limits on both brokers during the migration.',
+    step: 'If these queues must not drop messages, remove their TTL, expiry and length limits on both brokers during the migration.',
   },
   {
     selects: ({ type }) => type === 'stream',

@@ -75,24 +75,26 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.otherData]:
     'the node joined the cluster with a different data directory: a node that has lost its data must join as a new node, with a new name',
   [MemberRefusal.newerProcess]:
-    'the cluster no longer accepts requests from this process: either a newer process of this node was started, or the node was declared unreachable',
+    'the cluster no longer accepts requests from this run of the node: either the node was started again, or it was declared unreachable',
   [MemberRefusal.nameTaken]: 'the name is used by a current or former node of the cluster: choose a new name',
   [MemberRefusal.addressTaken]: 'another node in the cluster has this address: remove or replace that node first',
-  [MemberRefusal.numbersUsedUp]: 'the cluster has used up its node numbers, so no more nodes can join',
+  [MemberRefusal.numbersUsedUp]:
+    'the cluster has used up its node numbers (internal IDs that are never reused), so no more nodes can join',
   [MemberRefusal.tooManyNodes]: 'the cluster has reached the maximum number of nodes',
   [MemberRefusal.lastNode]: 'this is the last node of the cluster, and removing it would lose all data',
   [MemberRefusal.tooFewUp]:
     'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Start the nodes that are down first',
   [MemberRefusal.shardDown]:
-    'a shard on this node has no quorum, so the shard cannot be moved. Nothing was changed. Start the other nodes of that shard first',
+    'a shard (Raft group) on this node has no quorum, so the shard cannot be moved to other nodes. Nothing was changed. Start the other nodes of that shard first',
   [MemberRefusal.oneAtATime]:
-    'another node is leaving, and removing both would leave the shards with fewer replicas: wait until the other node has left',
+    'another node is leaving, and removing both would leave the Raft groups with fewer replicas: wait until the other node has left',
   [MemberRefusal.notLeaving]: 'the node is not being removed from the cluster',
   [MemberRefusal.hasReplicas]: 'the node still stores replicas',
-  [MemberRefusal.unknownShard]: 'there is no such shard',
-  [MemberRefusal.badTarget]: 'the shard cannot be placed on these nodes',
-  [MemberRefusal.anotherMoves]: 'another shard is being moved',
-  [MemberRefusal.moveIsOver]: 'the shard move has already finished, or a newer move has replaced it',
+  [MemberRefusal.unknownShard]: 'there is no such shard (Raft group)',
+  [MemberRefusal.badTarget]: 'the replicas of the shard (Raft group) cannot be placed on these nodes',
+  [MemberRefusal.anotherMoves]: 'another shard (Raft group) is being moved between nodes',
+  [MemberRefusal.moveIsOver]:
+    'this move of a shard (Raft group) between nodes has already finished, or a newer move has replaced it',
   [MemberRefusal.malformed]: 'the request is malformed',
   [MemberRefusal.oldVersion]: 'the cluster runs a newer version of Warren than this node: upgrade the node',
   [MemberRefusal.unknownKind]: 'the cluster does not support this kind of Raft group yet: upgrade all nodes first',
@@ -100,9 +102,9 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.notEmpty]: 'the Raft group still contains queues',
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
   [MemberRefusal.noFirstProcess]:
-    "an additional process (node.processes) cannot join, because the node's first process is not an active member of the cluster",
+    "this node runs several processes (node.processes), and the others cannot join the cluster while its first process is not an active member",
   [MemberRefusal.tooManyProcesses]:
-    'no more processes can join, because the remaining node numbers are reserved for new nodes: the node continues with its current processes',
+    'the node cannot add more processes (node.processes), because the cluster's remaining node numbers (internal IDs) are reserved for new nodes: the node continues with its current processes',
   [MemberRefusal.badReplication]:
     'replication must be 1, 3, 5 or 7: an even number of replicas survives no more failures than the next lower odd number',
   [MemberRefusal.tooFewNodes]:

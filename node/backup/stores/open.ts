@@ -35,6 +35,6 @@ function chooseStore(location: string, options: StoreOptions): ObjectStore {
   // The message has only the scheme, because the rest may have a password.
   const scheme = /^[a-z][a-z0-9+.-]+:\/+/i.exec(location)?.[0];
   if (scheme === undefined && location !== '') return openFolder(location, options.signal);
-  const problem = scheme === undefined ? 'the location is empty' : `locations with ${scheme} are not supported`;
+  const problem = scheme === undefined ? 'no backup location was given' : `locations with ${scheme} are not supported`;
   throw new StoreError(`${problem}. Specify a directory or s3://BUCKET/PREFIX`);
 }

@@ -30,16 +30,19 @@ export function placeOfReader(cluster: Cluster, name: string, partition: TopicPa
 export async function moveReader(cluster: Cluster, name: string, moves: readonly ReaderMove[]): Promise<void> {
   const { metadata } = cluster;
   if (moves.some(({ offset }) => offset === null) && !isInForce('keptReaders', metadata.machineVersion))
-    throw new BrokerError('precondition-failed', notYetInForce('keptReaders', 'deleting a named reader', metadata));
+    throw new BrokerError(
+      'precondition-failed',
+      notYetInForce('keptReaders', 'deleting the stored offset of a stream consumer', metadata),
+    );
   const streams = moves.map(({ place }) => place.uid);
   for (let tries = 0; tries < triesMax; tries++) {
     if ([...(await readerSums(cluster, streams)).values()].some(({ names }) => names.includes(name)))
-      throw new BrokerError('precondition-failed', `reader '${name}' is connected: stop it first`);
+      throw new BrokerError('precondition-failed', `stream consumer '${name}' is connected: stop it first`);
     for (const { place, offset } of moves)
       cluster.storeStreamPlace(place.group, place.uid, name, offset ?? 0, offset === null ? PlaceFlag.remove : 0);
     await sleep(settleMilliseconds);
     const stored = await Promise.all(moves.map(({ place }) => placeOfReader(cluster, name, place)));
     if (moves.every(({ offset }, at) => stored[at] === offset)) return;
   }
-  throw new BrokerError('unavailable', `not all offsets of reader '${name}' were stored in time: try again`);
+  throw new BrokerError('unavailable', `not all offsets of stream consumer '${name}' were stored in time: try again`);
 }

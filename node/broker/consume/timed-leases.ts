@@ -97,7 +97,7 @@ function receivableQueue(session: SessionContext, request: ReceiveRequest): Queu
   if (!isWithin(leaseMilliseconds, leaseMillisecondsMax))
     return new BrokerError(
       'precondition-failed',
-      `cannot lease messages for ${leaseMilliseconds} ms: the duration must be from 1 to ${leaseMillisecondsMax} ms`,
+      `cannot lease messages for ${leaseMilliseconds} ms: the lease (visibility timeout) must be from 1 to ${leaseMillisecondsMax} ms`,
     );
   const queue = leasingQueue(session, 'receive messages', request.queue);
   if (queue instanceof BrokerError || queue.arguments['x-single-active-consumer'] !== true) return queue;
@@ -114,7 +114,7 @@ function leasingQueue(session: SessionContext, operation: QueueOperation, name: 
   const queue = queueFor(session, operation, name);
   const { metadata } = session.broker.cluster;
   if (queue instanceof BrokerError || isInForce('workFeatures', metadata.machineVersion)) return queue;
-  const what = 'receiving messages with a lease';
+  const what = 'receiving messages with a lease (visibility timeout)';
   return new BrokerError('precondition-failed', notYetInForce('workFeatures', what, metadata));
 }
 
@@ -148,7 +148,7 @@ export function extendLease(
   reply: Reply<LeaseOutcome>,
 ): void {
   if (milliseconds !== 0 && !isWithin(milliseconds, leaseMillisecondsMax)) {
-    const text = `cannot extend a lease by ${milliseconds} ms: the duration must be from 0 to ${leaseMillisecondsMax} ms`;
+    const text = `cannot extend a lease (visibility timeout) by ${milliseconds} ms: the duration must be from 0 to ${leaseMillisecondsMax} ms`;
     return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
   }
   const terms = { operation: SettleOperation.accept, flags: ReceivedFlag.extends, milliseconds };

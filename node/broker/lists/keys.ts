@@ -242,13 +242,13 @@ export function deleteStream(session: SessionContext, name: string, reply: Reply
 export const apartFromLock = (lock: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `'${lock}' is a lock, and another key in the command is a queue in a different shard, so the two keys cannot be used together: see the Redis page of the manual`,
+    `'${lock}' is a lock, and another key in the command is a queue in a different shard (Raft group), so the two keys cannot be used together: see the Redis page of the manual`,
   );
 
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `the keys '${one}' and '${other}' are in different shards, so they cannot be used together. If you declare a list's queue over another protocol, set the argument ${listArgument}: see the Redis page of the manual`,
+    `the keys '${one}' and '${other}' are in different shards (Raft groups), so they cannot be used together. If you declare a list's queue over another protocol, set the argument ${listArgument}: see the Redis page of the manual`,
   );
 
 /** Deletes the queue of an unused list early, so that it can be made in another shard. `done` gets false if it stays. */

@@ -27,13 +27,13 @@ export const timerMillisecondsMax = 86_400_000;
 export const tooManyWait = ({ waitingMax }: { readonly waitingMax: number }): BrokerError =>
   new BrokerError(
     'too-many-requests',
-    `this server process has reached the limit of ${waitingMax} blocked clients (redis.waiting.max)`,
+    `the Warren process that serves this connection has reached the limit of ${waitingMax} blocked clients (redis.waiting.max)`,
   );
 
 export const tooManyKeys = ({ watchedMax }: { readonly watchedMax: number }): BrokerError =>
   new BrokerError(
     'too-many-requests',
-    `the clients of this server process can watch or block on at most ${watchedMax} keys in total (redis.watched.keys.max)`,
+    `the clients connected to one Warren process can watch or block on at most ${watchedMax} keys in total (redis.watched.keys.max)`,
   );
 
 export class Links {

@@ -275,7 +275,7 @@ const trimsBack = (key: string): BrokerError =>
 const reversed = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}', which other protocols fill, has been reversed since a client read it: its oldest element is now on the right. Nothing was removed. Read the list again, or repeat the command to remove the newest elements`,
+    `the list '${key}' is filled through other protocols, and its order has been reversed since a client read it: its oldest element is now on the right. Nothing was removed. Read the list again. If you do want to remove the newest elements, repeat the command`,
   );
 const tooMuch =
   'the request would take too long, so nothing was changed: use fewer searches of long lists in one transaction. If the list has a million requeued or high-priority messages, consume them over AMQP first';

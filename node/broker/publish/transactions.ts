@@ -161,7 +161,7 @@ function problemOf(code: ResultCode | BrokerError | undefined, publishes: readon
   if (code === ResultCode.rejected) return notCommitted(`a queue is full and rejected a message${otherCause}`);
   if (code === ResultCode.lost)
     return notCommitted('the transaction acknowledges messages from a queue that was deleted');
-  return notCommitted('a shard in the transaction did not respond: try again');
+  return notCommitted('the Raft group of a queue in the transaction did not respond: try again');
 }
 
 function shareOf(shares: Map<number, Share>, shard: number): Share {

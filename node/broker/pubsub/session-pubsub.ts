@@ -163,7 +163,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     const beyond = (what: string) =>
       new BrokerError(
         'too-many-requests',
-        `the clients of one virtual host on this server process are limited to ${what}`,
+        `in each Warren process, the clients of one virtual host are together limited to ${what}`,
       );
     const { channels } = hub;
     if (

@@ -65,7 +65,7 @@ export class Surveys {
     if (all.some(({ isWhole }) => !isWhole) || missing.some(({ reason }) => reason === 'slow' || reason === 'failed'))
       return new BrokerError(
         'unavailable',
-        'a server process did not report its subscribers in time (question.milliseconds): try again',
+        'a node of the cluster did not report its subscribers in time (question.milliseconds): try again',
       );
     return all.map(({ values }) => values);
   }

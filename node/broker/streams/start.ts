@@ -70,7 +70,7 @@ export function findStart(
 const tooManyReaders = ({ name: stream }: QueueRecord, reader: string): BrokerError =>
   new BrokerError(
     'limit-reached',
-    `stream '${stream}' has reached its limit of ${streamBounds.placesMax} named readers. Delete unused ones with "warren groups delete NAME --protocol amqp", then start reader '${reader}' again`,
+    `stream '${stream}' has reached its limit of ${streamBounds.placesMax} named readers (consumers with a stored offset). Delete unused ones with "warren groups delete NAME --protocol amqp", then start reader '${reader}' again`,
   );
 
 function offsetOf(

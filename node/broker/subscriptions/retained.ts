@@ -44,7 +44,7 @@ const superseded = new BrokerError(
 );
 const tooManyDeletions = new BrokerError(
   'precondition-failed',
-  'a client may have cleared this retained message during the migration: clients have cleared more topics than Warren can track (retained.messages.max). If the message is still needed, publish it to Warren. After a trial migration, purge amq.retained',
+  'this retained message was not imported, because a client may have cleared it during the migration: clients have cleared more topics than Warren can track (retained.messages.max). If the message is still needed, publish it to Warren. If an earlier trial migration caused this, purge the queue amq.retained, which deletes all retained messages',
 );
 
 /** Lets other nodes search the last values of this node's replicas. */

@@ -406,7 +406,7 @@ export function differentTopic({ vhost, name, partitions }: TopicState, wanted: 
     if (asked !== stream.name)
       return new BrokerError(
         'invalid-partitions',
-        `partition ${number} of ${topicText(vhost, name)} is stream '${stream.name}', not '${asked}'`,
+        `partition ${number} of ${topicText(vhost, name)} already exists as stream '${stream.name}', but the request would name it '${asked}'`,
       );
     const problem = wanted.arguments === undefined ? null : differentQueue(stream, streamOf(asked, declaredOf(wanted)));
     if (problem !== null) return problem;
