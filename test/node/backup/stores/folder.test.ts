@@ -136,7 +136,7 @@ it.each(['gs://bucket', 'https://user:password@host/a', 's3:/bucket', 'file:///a
   '%j is no folder',
   (location) => {
     expect(() => open(location)).toThrow(
-      /^(locations with \w+:\/+ are not supported|the location is empty)\. Specify a directory/,
+      /^(locations with \w+:\/+ are not supported|no backup location was given)\. Specify a directory/,
     );
   },
 );

@@ -317,7 +317,7 @@ describe('a named reader of AMQP', () => {
     const reader = { queue: broker.cluster.metadata.queue('/', 'orders-1')!, acknowledgedTo: 5, name: 'busy-reader' };
     answerReaderSums({ cluster: broker.cluster, streamReaders: new Set([reader]) as never });
     const { body } = await move('busy-reader', { to: 0, topic: 'orders' });
-    expect(body.reason).toBe("reader 'busy-reader' is connected: stop it first");
+    expect(body.reason).toBe("stream consumer 'busy-reader' is connected: stop it first");
   });
 });
 
