@@ -537,7 +537,7 @@ export function checkLimits(limits: ClusterLimits): void {
   );
   demand(limits.disk.reserveBytes <= limits.disk.freeBytesMin, 'reserveBytes of the disk must be at most freeBytesMin');
   const { lease } = limits;
-  demand(lease.milliseconds > lease.renewMilliseconds, 'milliseconds of a lease must be more than renewMilliseconds');
+  demand(lease.milliseconds > lease.renewMilliseconds, 'lease.milliseconds must be more than lease.renewMilliseconds');
   demand(
     lease.renewMilliseconds >= 2 * lease.requestMilliseconds,
     'a lease must last long enough for at least two renewal requests',

@@ -80,7 +80,7 @@ export class BackupService implements Backups {
 
   async catchUp(): Promise<void> {
     if ((await this.#context.upToDate(metadataGroup)) === undefined)
-      throw new BackupError('unavailable', 'the metadata on this node is not up to date');
+      throw new BackupError('unavailable', 'this node may be missing recent changes to the cluster: try again');
   }
 
   async cut(backup: string, scope: Scope | null): Promise<Cut> {

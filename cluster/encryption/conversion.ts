@@ -55,7 +55,7 @@ export class Conversion {
       (error: Error) => {
         report(
           'warn',
-          'all files are decrypted, but the files with the unused node key could not be renamed; retrying. Keep the encryption key configured until this succeeds',
+          'all files are decrypted, but the key files in the data directory could not be renamed to *.unused; retrying. Keep the encryption key configured until this succeeds',
           { error: error.message },
         );
         this.#wait();

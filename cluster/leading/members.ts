@@ -273,12 +273,12 @@ export class Members {
 
 /** What the log says about the commands of a plan. */
 const reports: ReadonlyMap<string, string> = new Map([
-  ['place', 'moving a shard'],
+  ['place', 'moving a shard (Raft group)'],
   ['makeGroups', 'creating shards'],
-  ['sealGroup', 'a shard no longer accepts new queues, because there are enough other shards'],
-  ['unsealGroup', 'a shard accepts new queues again'],
-  ['closeGroup', 'removing an empty shard'],
-  ['dropGroup', 'removing a new shard that failed to start'],
+  ['sealGroup', 'a shard no longer accepts new queues, because there are enough other shards (Raft groups)'],
+  ['unsealGroup', 'a shard (Raft group) accepts new queues again'],
+  ['closeGroup', 'removing a shard (Raft group) that has no queues'],
+  ['dropGroup', 'removing a new shard (Raft group) that failed to start'],
   ['leadGroups', 'rebalancing leaders'],
 ]);
 

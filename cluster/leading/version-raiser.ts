@@ -56,7 +56,7 @@ export class VersionRaiser {
     if (hold !== null) {
       if (isKnown && this.#areAllRunning()) this.#wait(hold, version);
     } else if (isKnown) {
-      report('info', 'all nodes support a newer state machine version; making the upgrade final', { version });
+      report('info', 'all nodes support new features; enabling them, after which a rollback to an earlier release is not possible', { version });
       this.#ask({ kind: 'raiseVersion', version });
     } else if (globalValue(metadata, waitParameter) !== undefined)
       this.#ask({ kind: 'clearParameter', ...global, name: waitParameter });
@@ -77,10 +77,10 @@ export class VersionRaiser {
     if (wait === null) {
       const since = now(0);
       if (since < this.#pausedUntil) return;
-      report('info', 'all nodes support a newer state machine version, but the upgrade is on hold', { version, hours });
+      report('info', 'all nodes are upgraded, but "warren upgrade hold" keeps the new features disabled so that a rollback is possible', { version, hours });
       this.#ask({ kind: 'setParameter', ...global, name: waitParameter, value: { since, of: waitKeyOf(metadata) } });
     } else if (now(wait.since) >= wait.until) {
-      report('info', 'the upgrade hold has expired', { version, hours });
+      report('info', 'the rollback period set by "warren upgrade hold" has expired', { version, hours });
       this.#ask({ kind: 'clearParameter', ...global, name: holdParameter });
     }
   }
@@ -94,7 +94,7 @@ export class VersionRaiser {
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
       report(
         'warn',
-        'the upgrade hold cannot expire, because there are too many global parameters to store its start time: delete a global parameter, or run "warren upgrade finish"',
+        'the rollback period set by "warren upgrade hold" cannot expire, because there are too many global parameters to store its start time: delete a global parameter, or run "warren upgrade finish"',
         {},
       );
     });

@@ -34,7 +34,7 @@ export class LeaseReport {
         this.#isTold = true;
         this.#report(
           'warn',
-          'metadata lease lost; publishers are blocked until the cluster confirms that the metadata on this node is current',
+          'metadata lease lost; publishers are blocked until the cluster confirms that this node has the current queues and bindings',
           {},
         );
       });
@@ -52,7 +52,7 @@ export class LeaseReport {
       this.#next(calmMilliseconds, () => {
         this.#since = null;
         this.#isTold = false;
-        this.#report('warn', 'metadata lease regained; publishers are unblocked', { seconds });
+        this.#report('warn', 'metadata lease regained; this node can route messages again, and publishers are unblocked', { seconds });
       });
   }
 

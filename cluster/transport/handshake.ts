@@ -240,7 +240,7 @@ function checkDialled(
   const { node, name } = their.identity;
   if (expected !== null && (node !== expected.node || name !== expected.name))
     return `node ${node} (${name}) responded at the address of node ${expected.node} (${expected.name})`;
-  return their.lane === lane ? null : 'the handshake response is for a different lane';
+  return their.lane === lane ? null : 'the handshake response is for the wrong connection type (control or bulk)';
 }
 
 function prove(secret: string, role: 'dialler' | 'acceptor' | 'gone', dialler: Buffer, acceptor: Buffer): Buffer {

@@ -196,7 +196,7 @@ class PeerTransport implements Transport {
     if (peer === undefined) return `node ${node} is not a known cluster member`;
     if (peer.address.name !== name) return `node ${node} is known as ${peer.address.name}, not ${name}`;
     if (incarnation < peer.incarnation)
-      return `incarnation ${incarnation} of node ${node} is older than ${peer.incarnation}: its data directory is an old copy, so a new node must replace it`;
+      return `node ${node} reports run number ${incarnation}, but had already reached ${peer.incarnation}: its data directory is an old copy, so a new node must replace it`;
     return this.#events.checkPeer(node, name, uuid, incarnation);
   }
 
