@@ -90,7 +90,7 @@ export class Assembly {
       const { heldBytes, isRead } = sender;
       if (!isRead || heldBytes - bytesBefore >= turnBytes || this.#waiting.size === 0)
         return this.#watch(sender, heldBytes);
-      const text = `the node is buffering ${this.#bytes} bytes of incomplete messages (${this.#setting}), and this connection sent its message too slowly`;
+      const text = `this connection sent a large message too slowly while other connections were waiting for memory: the node is buffering ${this.#bytes} bytes of incomplete messages, which exceeds ${this.#setting}`;
       sender.fail(new BrokerError('resource-error', text, 'connection'), 0);
     });
   }

@@ -151,7 +151,7 @@ export class Login implements ClientLogin {
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `database ${database} maps to vhost '${vhost}', but vhost '${home}' also has keys of this database, such as queue '${hidden}'. Delete either vhost '${vhost}' or those queues`,
+        `database ${database} maps to vhost '${vhost}', but switching to that vhost would hide the database's existing keys in vhost '${home}', such as queue '${hidden}'. Delete either vhost '${vhost}' or those keys`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

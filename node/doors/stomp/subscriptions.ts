@@ -194,7 +194,7 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
       const text =
-        'the connection has too many subscriptions with overlapping topics (stomp.overlap.max). Each further subscription needs a queue, which the user does not have permission to declare';
+        'the connection has too many subscriptions with overlapping topics (stomp.overlap.max). Above that limit, Warren creates a queue for each subscription, but the user does not have permission to declare that queue';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -272,7 +272,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has a different topic or selector. This connection had to wait for a subscription name that was in use, so it cannot change existing subscriptions: reconnect to change the subscription`;
+      const text = `the subscription in queue '${name}' has a different topic or selector. To change the subscription, reconnect: a connection cannot change subscriptions after it has waited for another client to release a subscription name`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));

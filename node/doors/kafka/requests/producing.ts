@@ -103,7 +103,7 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
     errorMessage:
-      'the rate limit of the user or virtual host is already delaying too many batches from closed connections: produce more slowly',
+      'the user or virtual host is over its rate limit, and too many batches from producers that have disconnected are still waiting: produce more slowly',
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,

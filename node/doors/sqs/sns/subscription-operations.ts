@@ -44,7 +44,7 @@ export const subscriptionOperations: SnsOperations = {
     const protocol = textIn(input, 'Protocol').toLowerCase();
     if (!['sqs', 'http', 'https'].includes(protocol))
       throw invalidParameter(
-        `Protocol ${protocol} is not supported: use sqs, http or https. To invoke a function, subscribe a queue and create a push for that queue`,
+        `Protocol ${protocol} is not supported: use sqs, http or https. To invoke a function, subscribe a queue and create a push (an HTTP delivery job) for that queue`,
       );
     const endpoint = textIn(input, 'Endpoint');
     const attributes = changed(context, caller, topic, { protocol, endpoint, attributes: {} }, givenAttributes(input));
@@ -83,7 +83,7 @@ export const subscriptionOperations: SnsOperations = {
       const password = address?.headers?.authorization;
       if (url !== address?.url || (password !== undefined && password !== headers?.authorization))
         throw invalidParameter(
-          `Endpoint: the subscription's push '${name}' has a different URL or password. Update the push, or unsubscribe first`,
+          `Endpoint: the subscription already exists, and its push (HTTP delivery job) '${name}' has a different URL or password. Update the push, or unsubscribe first`,
         );
       if (one.isPending) await askToConfirm(context, caller, topic, one);
     }
