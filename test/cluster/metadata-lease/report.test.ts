@@ -28,8 +28,8 @@ it('tells once that publishers wait, however often the lease is lost, and once t
   }
   clock.advance(60_000);
   expect(warnings).toEqual([
-    '1: metadata lease lost; publishers are blocked until the cluster confirms that the metadata on this node is current {}',
-    '37: metadata lease regained; publishers are unblocked {"seconds":32}',
+    '1: metadata lease lost; publishers are blocked until the cluster confirms that this node has the current queues and bindings {}',
+    '37: metadata lease regained; this node can route messages again, and publishers are unblocked {"seconds":32}',
   ]);
   lose(1_200);
   clock.advance(5_000);
