@@ -113,7 +113,9 @@ export class Leadership {
   balance(): void {
     if (this.#leaving) return;
     if (this.#isMetadataHalted)
-      return this.#leaveToOthers("this node's replica of the cluster metadata has halted after an error; giving up leadership");
+      return this.#leaveToOthers(
+        "this node's replica of the cluster metadata has halted after an error; giving up leadership",
+      );
     if (!this.#context.stays(this.#context.node)) return this.#leaveToOthers(null);
     if (this.isDrained) return this.#drain();
     // The first request for votes is lost on nodes that have no replica of a new group yet. Another winner would have to hand it over soon.

@@ -56,7 +56,11 @@ export class VersionRaiser {
     if (hold !== null) {
       if (isKnown && this.#areAllRunning()) this.#wait(hold, version);
     } else if (isKnown) {
-      report('info', 'all nodes support new features; enabling them, after which a rollback to an earlier release is not possible', { version });
+      report(
+        'info',
+        'all nodes support new features; enabling them, after which a rollback to an earlier release is not possible',
+        { version },
+      );
       this.#ask({ kind: 'raiseVersion', version });
     } else if (globalValue(metadata, waitParameter) !== undefined)
       this.#ask({ kind: 'clearParameter', ...global, name: waitParameter });
@@ -77,7 +81,11 @@ export class VersionRaiser {
     if (wait === null) {
       const since = now(0);
       if (since < this.#pausedUntil) return;
-      report('info', 'all nodes are upgraded, but "warren upgrade hold" keeps the new features disabled so that a rollback is possible', { version, hours });
+      report(
+        'info',
+        'all nodes are upgraded, but "warren upgrade hold" keeps the new features disabled so that a rollback is possible',
+        { version, hours },
+      );
       this.#ask({ kind: 'setParameter', ...global, name: waitParameter, value: { since, of: waitKeyOf(metadata) } });
     } else if (now(wait.since) >= wait.until) {
       report('info', 'the rollback period set by "warren upgrade hold" has expired', { version, hours });

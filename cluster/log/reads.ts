@@ -88,7 +88,10 @@ export class Reads {
       if (error !== null) return done(errorFor(group, error), []);
       if (entries.some((entry) => entry.kind === 'data' && entry.data.remains === true))
         return done(
-          new LogError('missing', `entries of group ${id} were compacted, and only the messages that are still needed remain`),
+          new LogError(
+            'missing',
+            `entries of group ${id} were compacted, and only the messages that are still needed remain`,
+          ),
           [],
         );
       if (group.epoch !== epoch && !isCurrent(group, entries))

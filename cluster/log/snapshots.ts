@@ -260,7 +260,10 @@ export class Snapshots {
       if (index <= liveAbove || index > last) continue;
       const run = group.find(index);
       if (run === null)
-        throw new LogError('missing', `live entry ${index} of group ${group.group} is still needed, but is not in this node's log`);
+        throw new LogError(
+          'missing',
+          `live entry ${index} of group ${group.group} is still needed, but is not in this node's log`,
+        );
       entries.add(run, run.slot(index));
     }
   }

@@ -324,11 +324,16 @@ export class Door {
   async #letGo({ node, name, state }: MemberRecord): Promise<string> {
     const { isUp, leave, report } = this.#context;
     if (state !== 'leaving') {
-      if (isUp(node)) return `${name} is still running with different data: waiting for that broker process to exit before a new one joins under its name`;
+      if (isUp(node))
+        return `${name} is still running with different data: waiting for that broker process to exit before a new one joins under its name`;
       const problem = await leave(node);
       if (problem !== null)
         return `the data of ${name} is lost, and this broker process must leave the cluster before it rejoins, but cannot leave yet: ${problem}`;
-      report('warn', "one of a node's broker processes has lost its data; the process will leave the cluster and rejoin empty", { node, name });
+      report(
+        'warn',
+        "one of a node's broker processes has lost its data; the process will leave the cluster and rejoin empty",
+        { node, name },
+      );
     }
     return `the data of ${name} is lost: this broker process will rejoin once its replicas have been rebuilt on other nodes`;
   }

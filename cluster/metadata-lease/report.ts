@@ -52,7 +52,11 @@ export class LeaseReport {
       this.#next(calmMilliseconds, () => {
         this.#since = null;
         this.#isTold = false;
-        this.#report('warn', 'metadata lease regained; this node can route messages again, and publishers are unblocked', { seconds });
+        this.#report(
+          'warn',
+          'metadata lease regained; this node can route messages again, and publishers are unblocked',
+          { seconds },
+        );
       });
   }
 

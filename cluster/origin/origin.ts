@@ -196,7 +196,8 @@ export class LocalOrigin {
   replicaHalted(group: number): void {
     // The lease ends even while this incarnation is ending: no session may route by metadata that is about to be emptied.
     if (group === metadataGroup) this.#context.lease.ended();
-    if (group === metadataGroup) this.#end("this node's replica of the cluster metadata has halted after an error; closing client connections");
+    if (group === metadataGroup)
+      this.#end("this node's replica of the cluster metadata has halted after an error; closing client connections");
     if (group === volatileGroupOf(this.#id()))
       this.#end('the store for exclusive and non-durable queues on this node has halted; closing client connections');
   }

@@ -155,7 +155,11 @@ class JoinedSource implements Source {
   async doubts(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]> {
     const ofMetadata = this.#doubtful.get(metadataGroup);
     const doubts =
-      ofMetadata === undefined ? [] : [`the definitions (queues, bindings, users and so on) may be missing their latest changes, because ${ofMetadata}`];
+      ofMetadata === undefined
+        ? []
+        : [
+            `the definitions (queues, bindings, users and so on) may be missing their latest changes, because ${ofMetadata}`,
+          ];
     const queuesIn = Map.groupBy(rowsOf(rows, 'queue'), ({ group }) => group);
     for (const group of this.#newest.cluster.groups) {
       const [chosen, why, queues = []] = [this.#chosen.get(group), this.#doubtful.get(group), queuesIn.get(group)];
