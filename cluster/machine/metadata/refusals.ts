@@ -102,9 +102,9 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.notEmpty]: 'the Raft group still contains queues',
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
   [MemberRefusal.noFirstProcess]:
-    "this node runs several processes (node.processes), and the others cannot join the cluster while its first process is not an active member",
+    'this node runs several processes (node.processes), and the others cannot join the cluster while its first process is not an active member',
   [MemberRefusal.tooManyProcesses]:
-    'the node cannot add more processes (node.processes), because the cluster's remaining node numbers (internal IDs) are reserved for new nodes: the node continues with its current processes',
+    "the node cannot add more processes (node.processes), because the cluster's remaining node numbers (internal IDs) are reserved for new nodes: the node continues with its current processes",
   [MemberRefusal.badReplication]:
     'replication must be 1, 3, 5 or 7: an even number of replicas survives no more failures than the next lower odd number',
   [MemberRefusal.tooFewNodes]:
