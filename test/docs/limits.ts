@@ -48,6 +48,10 @@ function set(what: string, key: Key): Row {
 
 const ofMessages = [
   set('Message size (AMQP 0-9-1: the body; AMQP 1.0: all sections)', 'amqp.message.bytes.max'),
+  fixed(
+    'Body of a record in a stream or topic, for every protocol; a larger record is nacked',
+    sizeText(streamBounds.bodyBytesMax),
+  ),
   set('HTTP request body', 'http.body.bytes.max'),
   set('Kafka request', 'kafka.request.bytes.max'),
   set('MQTT packet', 'mqtt.packet.bytes.max'),
@@ -112,7 +116,6 @@ const ofClients = [
 ];
 
 const ofStreams = [
-  fixed('Record body; a larger record is nacked', sizeText(streamBounds.bodyBytesMax)),
   fixed('Topics per cluster, not counting plain streams without topic settings', topicBounds.topics),
   fixed('Partitions that a topic can be created with or increased to', topicBounds.partitions),
   fixed("Total size of a topic's setting names and values", sizeText(topicBounds.settingsBytes)),
