@@ -19,7 +19,11 @@ const differences: readonly (readonly [page: string, row: string, pattern: RegEx
     'A name without a prefix or routing type',
     /^from stomp (N to \w+ N .*: 1|(\/topic\/|topic:\/\/)N to \w+ N .*: 0) delivered, 2 delivered$/,
   ],
-  ['amqp10', 'A name without a prefix or capability', /^from amqp N to \w+ N \.result: 1 delivered, 2 delivered$/],
+  [
+    'amqp10',
+    'An address without a prefix or capability, such as `orders`',
+    /^from amqp N to \w+ N \.result: 1 delivered, 2 delivered$/,
+  ],
   [
     'stomp',
     'The same unprefixed name for a queue and a topic',

@@ -216,7 +216,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { code, out, errors } = await migrate(...shortTimeout).ended;
     context.expect([code, errors]).toEqual([1, context.expect.stringContaining('5 queues may still have messages')]);
     for (const line of [
-      "'held' in 'left': 1 message: unacknowledged",
+      "'held' in 'left': 1 message: cannot be moved yet (unacknowledged",
       "'own' in 'left': the queue is exclusive",
       "'large' in 'left': 1 message: Warren rejected",
       "'single' in 'left': 2 messages: the queue has consumers on the source broker",
