@@ -53,18 +53,18 @@ export const amqpSettings = {
     '',
     /^[^\0]{0,1024}$/,
     'at most 1024 characters',
-    'If set, anonymous AMQP logins succeed only while their user (amqp.anonymous.user, or else guest) has this password. If empty, the password of amqp.anonymous.user is not checked.',
+    'The password that is used to log in anonymous AMQP clients as amqp.anonymous.user (or as guest, if that setting is empty). If the user has a different password, anonymous logins fail. If no password is set here, the password of amqp.anonymous.user is not checked.',
   ),
   'amqp.anonymous.password.file': path('', 'A file that contains the value of amqp.anonymous.password.'),
   'amqp.anonymous.guest': choice(
     'on',
     ['on', 'off'],
-    'If on, anonymous AMQP 1.0 clients log in as guest, with amqp.anonymous.password or else the password guest. Applies only when amqp.anonymous.user is empty.',
+    'If on, anonymous AMQP 1.0 clients log in as the user guest. The login uses amqp.anonymous.password, or the password "guest" if none is set. Applies only when amqp.anonymous.user is empty.',
   ),
   'amqp.failover.list': choice(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the node sends JMS clients the addresses of the other nodes for failover. With auto, a client receives the list only if it connected to the host name that the other nodes use for this node.',
+    'Whether the node sends JMS clients the addresses of the other nodes for failover. With auto, a client receives the list only if it connected with the same host name that the other nodes use to reach this node (not through a load balancer, for example).',
   ),
   'amqp.connections.max': integer(20_000, 1, 1_000_000, 'The maximum number of AMQP connections to this node.'),
   'amqp.frame.bytes.max': bytes(
@@ -109,7 +109,7 @@ export const amqpSettings = {
     256 * MiB,
     1 * KiB,
     4 * GiB,
-    'The memory limit per AMQP connection for partially received messages and open transactions. If not set, it is raised to at least twice amqp.message.bytes.max.',
+    'The memory limit per AMQP connection for partially received messages and open transactions. The default is raised to twice amqp.message.bytes.max if that is larger.',
   ),
   'amqp.assembly.total.bytes.max': bytes(
     256 * MiB,
@@ -278,13 +278,13 @@ export const amqpSettings = {
     768 * KiB,
     0,
     4 * MiB,
-    'A transaction commits in one shard (a Raft group that stores queues) and lists its destination queues in other shards in the Raft log. This is the maximum size of that list in one log entry; larger transactions use several entries. The effective limit never exceeds peer.frame.bytes.max minus four times publish.batch.bytes.max.',
+    'A transaction is committed in the Raft log of one shard (a group of queues that are replicated together). The commit includes a list of the destination queues that belong to other shards. This is the maximum size of the list in one log entry; a longer list uses several entries. The effective limit never exceeds peer.frame.bytes.max minus four times publish.batch.bytes.max.',
   ),
   'commit.relay.milliseconds': integer(
     30_000,
     0,
     86_400_000,
-    'How long a message move or an SNS publish waits for its messages to reach destination queues in other Raft groups. After this time the messages still arrive, but later messages may overtake them.',
+    'How long an SNS publish, or a request to move messages between queues, waits for the messages to reach destination queues in other Raft groups. Messages that take longer are not lost, but newer messages may overtake them.',
   ),
   'declare.removal.milliseconds': integer(
     10_000,

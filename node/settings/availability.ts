@@ -20,7 +20,7 @@ export const availabilitySettings = {
     200,
     50,
     600_000,
-    'An unresponsive node is fenced (treated as dead) after this long if two other nodes get "connection refused" from its machine, which shows that its process has exited.',
+    'If two nodes get "connection refused" from an unresponsive node, the process of that node has exited. In this case the node is fenced (treated as dead) after this long, instead of after node.dead.milliseconds.',
   ),
   'lease.milliseconds': integer(
     2500,

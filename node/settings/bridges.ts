@@ -53,7 +53,7 @@ export const bridgeSettings = {
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. This value also sets three separate limits. Shovels and pushes that read from streams may read ahead half this amount, but always at least one message each. Shovels may use half this amount for bodies over 256 KiB. Messages from remote brokers may use the full amount, in two equal pools.',
+    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. Three other memory limits are derived from this value. Read-ahead from streams by shovels and pushes is limited to half the value, but each can always read one message. Message bodies over 256 KiB in shovels are limited to half the value. Messages from remote brokers are limited to the full value, split into two equal pools.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
@@ -77,7 +77,7 @@ export const bridgeSettings = {
     5_000,
     100,
     600_000,
-    "While a push delivers a message to an HTTP endpoint, the message is hidden from other consumers. The message stays hidden for up to the push's request timeout plus this margin.",
+    "A push (a job that sends messages to an HTTP endpoint) hides each message from other consumers while sending it. The message stays hidden for up to the push's request timeout plus this time.",
   ),
   'bridges.probe.milliseconds.max': integer(
     10_000,
@@ -119,7 +119,7 @@ export const bridgeSettings = {
     1_000,
     100,
     600_000,
-    'After a shovel has been blocked for about this long, it reports the reason. The shovel keeps the first message that it has read and returns the other messages to the source.',
+    'If a shovel cannot forward messages for about this long, it reports why it is blocked. The shovel also returns the messages that it has read ahead to the source, except for the first message.',
   ),
   'bridges.shovel.reads.max': integer(
     4,
@@ -137,7 +137,7 @@ export const bridgeSettings = {
     65_536,
     1,
     10_000_000,
-    'Before a shovel forwards a message, it checks whether the message would loop. This is the maximum total number of queues, shovels and selector bindings that the check examines. If the check exceeds this limit, the shovel waits.',
+    'Before a shovel forwards a message, it checks whether the message would loop. This is the maximum total number of queues, shovels and selector bindings that the check examines. If the check exceeds this limit, the shovel is blocked and does not forward the message.',
   ),
 } as const satisfies Table;
 

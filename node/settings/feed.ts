@@ -26,7 +26,7 @@ export const feedSettings = {
     1000,
     10,
     60_000,
-    'A node may try to read a queue from a remote replica that lags behind the data that the node has already seen. This is how long the read waits for that replica to catch up.',
+    'When a node reads a queue from a remote replica, the replica may not yet have data that the node has already seen. This is how long the node waits for the replica to catch up.',
   ),
   'feed.retry.milliseconds': integer(
     100,

@@ -70,19 +70,19 @@ export const httpSettings = {
     '',
     /^(https?:\/\/[^\s?#@]+)?$/,
     'a URL such as https://warren.example:15671',
-    "The base URL at which SNS subscribers can reach this cluster's HTTP port, used to build SigningCertURL. Defaults to the address that the publisher used.",
+    "The base URL at which SNS subscribers can reach this cluster's HTTP port. The SigningCertURL field of notifications starts with this URL. Defaults to the address that the publisher used.",
   ),
   'sns.signed': choice(
     'all',
     ['all', 'http'],
-    'Which SNS notifications are signed. With the value http, notifications delivered to queues are not signed, which saves one RSA signature per publish.',
+    'Which SNS notifications are signed: all of them (all), or only notifications to HTTP and HTTPS endpoints (http). Not signing notifications to queues saves one RSA signature per publish.',
   ),
   'sns.subscriptions.max': integer(500, 1, 2_000, 'The maximum number of subscriptions per SNS topic.'),
   'sns.window.bytes': bytes(
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    "Limits how much data one user can have in flight from SNS topics to their subscriptions. Each copy of a message counts toward the limit. At the limit, the user's further publishes wait.",
+    "Limits how much data one user can have in flight from SNS topics to their subscriptions. A message counts toward the limit once for each subscription that receives it. At the limit, the user's further publishes wait.",
   ),
   'http.connections.max': integer(
     4096,
@@ -222,6 +222,6 @@ export const httpSettings = {
     1 * MiB,
     64 * KiB,
     64 * MiB,
-    "The maximum size of one response in the web UI's stream of live updates.",
+    "The web UI receives management API responses as live updates. This is the maximum size of one response.",
   ),
 } as const satisfies Table;

@@ -32,7 +32,7 @@ export const kafkaSettings = {
       9092,
       0,
       65535,
-      'The port for Kafka clients without TLS; 0 disables the port. If this is not set, the node starts without a Kafka port when 9092 is in use or amqp.port is 0.',
+      'The port for Kafka clients without TLS; 0 disables the port. Unless you set this port explicitly, it is also disabled when port 9092 is in use or amqp.port is 0.',
     ),
   ),
   'kafka.address': common(
@@ -41,7 +41,7 @@ export const kafkaSettings = {
     ),
   ),
   'kafka.outside.address': address(
-    "The address advertised for this node to Kafka clients outside the cluster's network. Setting it opens kafka.outside.port, and clients that connect to that port receive the nodes' outside addresses.",
+    "The address advertised for this node to Kafka clients outside the cluster's network. If this is set, the node listens on kafka.outside.port. Clients that connect to that port receive each node's kafka.outside.address as the broker address.",
   ),
   'kafka.outside.port': integer(
     9192,
@@ -131,7 +131,7 @@ export const kafkaSettings = {
     10_000,
     100,
     600_000,
-    "How long a Kafka request for a group's coordinator or committed offsets waits for a leader election to finish.",
+    "How long the node waits for a leader election to finish when a Kafka client requests a consumer group's coordinator or committed offsets.",
   ),
   'kafka.group.bytes.max': bytes(
     4 * MiB,
@@ -210,7 +210,7 @@ export const kafkaSettings = {
     1_000_000,
     1_000,
     10_000_000,
-    'The maximum number of rows in the table in which each Raft group tracks Kafka transactions. An open or aborted transaction uses one row per partition, and more rows for its pending offset commits. Each row uses about 150 bytes of memory.',
+    'Each Raft group tracks Kafka transactions in an internal table. This is the maximum number of rows in the table. An open or aborted transaction uses one row per partition, and more rows for its pending offset commits. Each row uses about 150 bytes of memory.',
   ),
   'kafka.partitions': integer(
     1,

@@ -97,7 +97,7 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received packets across all MQTT connections. Above the limit, large packets are received one at a time. A second limit of the same size applies to packets that are still unprocessed when their client disconnects.',
+    'The memory limit for partially received packets across all MQTT connections. Above the limit, large packets are received one at a time. Unprocessed packets from clients that have disconnected have a separate memory limit of the same size.',
   ),
   'mqtt.backlog.bytes.max': bytes(
     64 * KiB,
@@ -121,6 +121,6 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for messages that wait for slow MQTT clients with clean sessions. A large message body counts once, even if several clients wait for it. Above the limit, only mqtt.write.buffer.bytes of messages can wait for each client. For QoS 0 messages, this restriction starts at three quarters of the limit.',
+    'The memory limit per process for messages that wait for slow MQTT clients with clean sessions. A large message body counts once, even if several clients wait for it. Above the limit, the backlog of each client is capped at mqtt.write.buffer.bytes. For QoS 0 messages, the cap already applies at three quarters of the memory limit.',
   ),
 } as const satisfies Table;

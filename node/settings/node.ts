@@ -67,13 +67,13 @@ export const nodeSettings = {
   'cluster.rescue': choice(
     '',
     ['', 'accept-loss'],
-    'Set this to accept-loss only if a majority of the nodes is permanently lost. The node then starts alone and rejects clients so that warren backup can read its data, and it can never rejoin its cluster.',
+    'Set this to accept-loss only if a majority of the nodes is permanently lost. With accept-loss, the node starts without the other nodes so that you can save its data with warren backup. The node rejects clients and can never rejoin its cluster.',
   ),
   'cluster.rescue.process': integer(
     1,
     1,
     64,
-    'The number of the process to start when cluster.rescue is set on a node that has several processes.',
+    'When cluster.rescue is set, a node that has several processes starts only one of them. This setting selects the process by its number.',
   ),
   'cluster.secret': secret(
     '',
@@ -98,7 +98,7 @@ export const nodeSettings = {
     '',
     /^$|^\S{16,256}$/,
     '16 to 256 characters without spaces',
-    'The old secret during a rotation of cluster.secret. This node still accepts nodes that use the old secret, and data that was encrypted with it is re-encrypted with the current secret.',
+    'The old secret during a rotation of cluster.secret. This node still accepts nodes that use the old secret. Data that was encrypted with the old secret is re-encrypted with the current secret.',
   ),
   'cluster.secret.previous.file': path('', 'A file that contains the value of cluster.secret.previous.'),
   'data.folder': common(

@@ -79,7 +79,7 @@ export const oauthSettings = {
     64 * KiB,
     1 * KiB,
     1 * MiB,
-    'The maximum size of an OAuth 2 token. The amount of data that a client may send before it logs in is raised by this size.',
+    'The maximum size of an OAuth 2 token. To leave space for a token, this size is added to the limit on the data that a client may send before it logs in.',
   ),
   'oauth.verify.aud': choice(
     'true',
@@ -119,7 +119,7 @@ export const oauthSettings = {
     5_000,
     100,
     3_600_000,
-    "The minimum interval between requests for the OAuth 2 provider's signing keys. A login whose token uses an unknown key waits for the next request.",
+    "The minimum interval between requests for the OAuth 2 provider's signing keys. If a token is signed with an unknown key, the login waits until the node fetches the keys again.",
   ),
   'oauth.keys.refresh.milliseconds': integer(
     defaultKeyTimes.refreshMilliseconds,

@@ -42,7 +42,7 @@ export const peerSettings = {
     choice(
       'off',
       ['off', 'optional', 'required'],
-      'Whether connections between nodes use mutual TLS, with the files in peer.tls.certificate.file, peer.tls.key.file and peer.tls.ca.file. Use optional, which also allows connections without TLS, until all nodes have certificates, and then required.',
+      'Whether connections between nodes use mutual TLS, with the files in peer.tls.certificate.file, peer.tls.key.file and peer.tls.ca.file. The value optional also allows connections without TLS. Use optional while you add certificates, and switch to required once every node has a certificate.',
     ),
   ),
   'peer.tls.certificate.file': path(

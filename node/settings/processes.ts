@@ -17,7 +17,7 @@ export const processSettings = {
     1,
     1,
     1_000,
-    'Each process of a node has its own ports for Kafka clients and for other nodes. A process uses the port numbers of the previous process plus this value.',
+    'Each process of a node has its own ports for Kafka clients and for other nodes. This is the increment between the port numbers of consecutive processes. For example, with 10, process 1 uses port 9092 and process 2 uses port 9102.',
   ),
   'process.restart.milliseconds': integer(
     1_000,

@@ -20,7 +20,7 @@ export const publishingSettings = {
     4 * MiB,
     0,
     1 * GiB,
-    'Lets a node send more batches than publish.batches.inflight.max when only large messages are being published. The node sends extra batches until this many bytes are in flight to one shard. 0 disables the extra batches.',
+    'When only large messages are being published, a node may exceed publish.batches.inflight.max until this many bytes are in flight to one shard (a Raft group that stores queues). With 0, the node never exceeds publish.batches.inflight.max.',
   ),
   'publish.window.bytes': bytes(
     16 * MiB,
@@ -44,7 +44,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'The maximum time that a new subscription, such as an MQTT subscription, is delayed when a Warren process in the cluster does not respond.',
+    'When a client subscribes, for example over MQTT, the node waits for a response from the other Warren processes in the cluster. This is the maximum wait for an unresponsive process.',
   ),
   'broadcast.backlog.max': integer(
     100_000,
@@ -74,7 +74,7 @@ export const publishingSettings = {
     512 * KiB,
     64 * KiB,
     1 * GiB,
-    'Under load, the node reads and delivers messages larger than this in chunks of this size.',
+    'The chunk size for large messages. Under load, the node reads and delivers a message that exceeds this size one chunk at a time.',
   ),
   'large.rest.milliseconds': integer(
     3,

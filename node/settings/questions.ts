@@ -38,7 +38,7 @@ export const questionSettings = {
     500,
     10,
     60_000,
-    'How long a node waits before it resends a request to another node that may have been lost.',
+    'How long a node waits for a response from another node before it assumes that the request was lost and resends it.',
   ),
 } as const satisfies Table;
 

@@ -34,13 +34,13 @@ export const redisSettings = {
     1_800_000,
     0,
     86_400_000,
-    'How long a Redis worker may leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements or read stream entries. If amqp.send.timeout.milliseconds is longer, that timeout applies instead. If it is 0, neither timeout applies.',
+    'How long a Redis worker may leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements or read stream entries. The effective timeout is the larger of this value and amqp.send.timeout.milliseconds. Setting amqp.send.timeout.milliseconds to 0 disables both timeouts.',
   ),
   'redis.drain.milliseconds': integer(
     60_000,
     0,
     3_600_000,
-    'When a Redis connection is closing, the client has this long to read the list elements or stream entries that were already sent to it. After QUIT, the client has this long to read all remaining replies.',
+    'How long the node keeps a closing Redis connection open so that the client can read its remaining replies. Replies that are still unread after this time are lost. Applies only to clients that have sent QUIT or have received list elements or stream entries.',
   ),
   'redis.list.idle.milliseconds': integer(
     60_000,
@@ -91,7 +91,7 @@ export const redisSettings = {
     10_000,
     0,
     100_000,
-    'The maximum number of distinct Redis subscription patterns per process and virtual host. Every published message is compared with all patterns. A complex pattern counts as several patterns: each [ character adds one, and so does each byte between the first and last asterisk.',
+    'The maximum number of distinct Redis subscription patterns per process and virtual host. Every published message is compared with all patterns. A complex pattern counts as several patterns: the count increases by one for each [ character and for each byte between the first and last asterisk.',
   ),
   'redis.subscriber.bytes.max': bytes(
     32 * MiB,
@@ -103,7 +103,7 @@ export const redisSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for Pub/Sub messages that wait for slow Redis clients. A large message body counts once, even if several clients wait for it. Above the limit, only redis.write.buffer.bytes of messages can wait for each client.',
+    'The memory limit per process for Pub/Sub messages that wait for slow Redis clients. A large message body counts once, even if several clients wait for it. Above the limit, the backlog of each client is capped at redis.write.buffer.bytes.',
   ),
   'redis.replies.bytes.max': bytes(
     512 * MiB,
@@ -151,7 +151,7 @@ export const redisSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for incoming commands across all Redis connections. Above the limit, large commands are received one at a time. A second limit of the same size applies to commands that are still unprocessed when their client disconnects.',
+    'The memory limit for incoming commands across all Redis connections. Above the limit, large commands are received one at a time. Unprocessed commands from clients that have disconnected have a separate memory limit of the same size.',
   ),
   'redis.write.buffer.bytes': bytes(
     256 * KiB,

@@ -47,7 +47,7 @@ export const replicationSettings = {
     3,
     1,
     100,
-    'When the connection to a Raft leader breaks, one follower starts an election immediately. The next follower waits this many ticks before it starts one.',
+    'When the connection to a Raft leader breaks, one follower starts an election immediately. The next follower waits this many Raft ticks before it starts its own election.',
   ),
   'raft.append.bytes.max': bytes(
     1 * MiB,
@@ -113,7 +113,7 @@ export const replicationSettings = {
     1000,
     1,
     1_000_000,
-    'Batches of published messages wait at a Raft leader until it has caught up with the latest changes to queues, bindings and other cluster metadata. This is the maximum number of waiting batches. The leader rejects further batches.',
+    'While a Raft leader catches up with changes to queues, bindings and other cluster metadata, it buffers batches of published messages. This is the maximum number of buffered batches. The leader rejects further batches.',
   ),
 } as const satisfies Table;
 

@@ -64,7 +64,7 @@ export const statisticsSettings = {
     3,
     0,
     3,
-    'The number of node failures that a cluster of five or more nodes should survive. Warren reports a finding (a warning) if the cluster survives fewer failures and its existing nodes would allow a safer configuration.',
+    'The number of node failures that a cluster of five or more nodes should survive. Warren reports a finding (a warning) if the cluster tolerates fewer failures but could be configured to tolerate more without adding nodes.',
   ),
   'findings.push.milliseconds': integer(
     5_000,

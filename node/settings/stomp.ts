@@ -23,7 +23,7 @@ export const stompSettings = {
     64,
     /^[^\0]{1,255}$/,
     'host names, separated by commas, or * for all',
-    'The values of the STOMP host header that select stomp.vhost, such as the host name that clients use to reach the nodes.',
+    'If the host header of a STOMP client matches one of these names, the client connects to the virtual host in stomp.vhost. For example, list the host name that clients use to reach the nodes.',
   ),
   'stomp.anonymous': choice(
     'on',
@@ -114,7 +114,7 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, large frames are received one at a time. A second limit of the same size applies to frames that are still unprocessed when their client disconnects.',
+    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, large frames are received one at a time. Unprocessed frames from clients that have disconnected have a separate memory limit of the same size.',
   ),
   'stomp.backlog.bytes.max': bytes(
     64 * KiB,
@@ -138,6 +138,6 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for topic messages that wait for slow STOMP clients with ack:auto. A large message body counts once, even if several clients wait for it. Above the limit, only stomp.write.buffer.bytes of messages can wait for each client.',
+    'The memory limit per process for topic messages that wait for slow STOMP clients with ack:auto. A large message body counts once, even if several clients wait for it. Above the limit, the backlog of each client is capped at stomp.write.buffer.bytes.',
   ),
 } as const satisfies Table;

@@ -14,7 +14,7 @@ export const streamSettings = {
     1 * GiB,
     16 * MiB,
     1024 * GiB,
-    'Stream records are written to the Raft log first and moved into segment files later. When the log exceeds this size, the records in the oldest log files are moved early, even if they do not fill a segment.',
+    'Stream records are written to the Raft log first and moved into segment files later. When the log exceeds this size, the node moves the records from the oldest log files without waiting until there are enough to fill a segment.',
   ),
   'streams.groups.per.node': integer(
     1,
@@ -44,25 +44,25 @@ export const streamSettings = {
     8 * MiB,
     1 * KiB,
     64 * MiB,
-    'To free old Raft log files, a Raft group moves its stream records into a segment file early, provided that the records total at least this size. A smaller amount of records is rewritten to the end of the log instead.',
+    'Before old Raft log files can be freed, the stream records in them must be moved. If the records of a Raft group total at least this size, they are moved into a segment file. Otherwise they are rewritten to the end of the log.',
   ),
   'streams.close.request.bytes': bytes(
     32 * MiB,
     1 * MiB,
     1 * GiB,
-    'Until stream records are moved into a segment file, the Raft log must also keep all later requests, such as Redis consumer group reads. When those requests reach this total size, the records are moved early so that the log can shrink.',
+    'Stream records stay in the Raft log until they are moved into a segment file. Meanwhile, the log cannot discard any newer entries, such as Redis consumer group reads. When the entries that are not records reach this total size, the node moves the records early so that the log can shrink.',
   ),
   'streams.links.bytes.min': bytes(
     1 * MiB,
     0,
     64 * MiB,
-    'A new stream segment can reuse the Raft log files through hard links instead of copying the records. Hard links are used only if the stream has at least this much data in the segment. 0 disables hard links.',
+    'To create a stream segment, the node can hard-link Raft log files instead of copying the records out of them. A stream needs at least this much data in the new segment to use hard links. 0 disables hard links.',
   ),
   'streams.links.rate.min': bytes(
     16 * MiB,
     0,
     16 * GiB,
-    'A new stream segment can reuse the Raft log files through hard links instead of copying the records. Hard links are used only while the process writes at least this many bytes per second to streams.',
+    'To create a stream segment, the node can hard-link Raft log files instead of copying the records out of them. Hard links are used only while the process writes at least this many bytes per second to streams.',
   ),
   'streams.links.waste.percent': integer(
     10,
@@ -74,7 +74,7 @@ export const streamSettings = {
     256 * MiB,
     0,
     1024 * GiB,
-    'A fixed amount of obsolete data that is allowed in hard-linked Raft log files, in addition to streams.links.waste.percent. The allowance covers records that retention has deleted from the oldest files.',
+    'Raft log files that stream segments reuse through hard links can contain obsolete data, such as records that retention has deleted. This many bytes of obsolete data are allowed in addition to streams.links.waste.percent.',
   ),
   'streams.links.free.bytes.min': bytes(
     2 * GiB,

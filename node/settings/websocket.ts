@@ -51,7 +51,7 @@ export const webSocketSettings = {
     64,
     /^[^\0]{1,255}$/,
     'user names, separated by commas',
-    'Users that are protected from logins by untrusted web pages, in addition to loopback.users. A web page can log in as one of these users only if the page is served by the node or listed in websocket.origins. WebSocket clients that are not browsers are not restricted. These users also cannot log in over HTTP through a public host name.',
+    'The users that untrusted web pages cannot log in as, in addition to the users in loopback.users. A web page is trusted only if it is served by the node or its origin is listed in websocket.origins. WebSocket clients that are not browsers are not restricted. These users also cannot log in over HTTP through a public host name.',
   ),
   'websocket.message.bytes.max': bytes(
     32 * MiB,
