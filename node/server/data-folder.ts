@@ -353,7 +353,7 @@ function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, ide
     return `belongs to a cluster that was formed with shards = ${identity.shards}, not ${settings.shards}: this setting cannot be changed later`;
   // Other nodes may have committed the prepared cluster. Once this one has too, the setting no longer counts.
   if (!identity.committed && identity.replication !== settings.replication)
-    return `belongs to a cluster that began to form with replication = ${identity.replication}, not ${settings.replication}: let the cluster form, then change the value with "warren cluster replication"`;
+    return `belongs to a cluster that began to form with replication = ${identity.replication}, not ${settings.replication}: restart the node with replication = ${identity.replication}. After the cluster has formed, change the replication factor with "warren cluster replication"`;
   return null;
 }
 

@@ -67,7 +67,7 @@ export function loopbackUsersOf(
   if (!existsSync(file)) return users;
   log.warn(
     { user },
-    'because RABBITMQ_DEFAULT_PASS is set, this user can log in from any address with a well-known password, and Kafka clients can connect without authentication. Use this configuration only for tests. To allow only local logins, set loopback.users = guest',
+    'because RABBITMQ_DEFAULT_PASS is set, the default user can log in from any address with a well-known password, and Kafka clients can connect without authentication. Use this configuration only for tests. To allow only local logins, set loopback.users = guest',
   );
   return [];
 }

@@ -66,10 +66,10 @@ export const clusterRules: Rules = {
   'cluster_formation.classic_config.nodes.': member,
   'cluster_formation.': unused('Warren finds the other nodes through cluster.nodes or cluster.join'),
   cluster_partition_handling: unused(
-    'Warren needs no partition handling strategy, because a minority of nodes never confirms messages',
+    'Warren needs no partition handling strategy, because nodes on the minority side of a network partition never confirm messages',
   ),
   'cluster_partition_handling.': unused(
-    'Warren needs no partition handling strategy, because a minority of nodes never confirms messages',
+    'Warren needs no partition handling strategy, because nodes on the minority side of a network partition never confirm messages',
   ),
   'cluster_tags.': unused(noTags),
   'node_tags.': unused(noTags),
@@ -102,7 +102,7 @@ export const clusterRules: Rules = {
   'channel_interceptor.': unused('Warren does not support plugins'),
   vhost_restart_strategy: unused('virtual hosts do not fail or restart individually in Warren'),
   'runtime_parameters.': unused('http.value.bytes.max limits the size of each runtime parameter'),
-  prevent_startup_if_node_was_reset: unused('the cluster always rejects a node that has lost its data'),
+  prevent_startup_if_node_was_reset: unused('the cluster never allows a node that has lost its data to rejoin'),
 
   max_message_size: size('amqp.message.bytes.max'),
   // RabbitMQ's users write a year or more to turn the timeout off.

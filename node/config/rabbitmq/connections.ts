@@ -85,7 +85,7 @@ export function certificateRules(prefix: string): Rules {
       if (owner === prefix) return { sets: [[key, value]] };
       if (others.value(`${owner}.${name}`) === value) return same;
       return {
-        error: `differs from ${owner}.${name}, but all ports of a node share one certificate. Use a certificate that covers all of their host names`,
+        error: `differs from ${owner}.${name}, but all ports of a node share one certificate. Use a certificate that covers every host name of the node`,
       };
     };
   return {
@@ -148,7 +148,7 @@ export const connectionRules: Rules = {
   channel_max_per_node: usually(['infinity'], 'Warren limits channels only per connection'),
   'amqp1_0.': unused('AMQP 1.0 is always enabled, and the amqp.* settings configure it'),
   session_max_per_connection: unused('amqp.channels.max also limits the number of sessions per connection'),
-  link_max_per_session: unused('amqp.links.max limits the number of links per connection instead'),
+  link_max_per_session: unused('Warren limits AMQP 1.0 links per connection (amqp.links.max), not per session'),
   'amqp_client.': unused('Warren does not use the Erlang AMQP client libraries'),
   'amqp10_client.': unused('Warren does not use the Erlang AMQP client libraries'),
 };

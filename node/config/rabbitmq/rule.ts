@@ -92,7 +92,7 @@ export const only =
 
 export const alternativeNameType = only(
   ['dns', 'email', 'uri'],
-  'Warren does not support other types of subject alternative name',
+  'Warren supports only DNS names, email addresses and URIs as subject alternative names',
 );
 
 /** `enabled = false` turns an interceptor off. `overwrite = false` does not. */

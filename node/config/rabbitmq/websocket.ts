@@ -52,7 +52,7 @@ const rulesOf = (plugin: Plugin, own: Own): Rules => ({
   }),
   [`${plugin}.proxy_protocol`]: only(
     ['false'],
-    'configure the proxy to send X-Forwarded-For instead, and list the proxy in proxies.http',
+    'Warren does not support the PROXY protocol for WebSocket connections. Configure the proxy to send X-Forwarded-For instead, and list the proxy in proxies.http',
   ),
   [`${plugin}.ssl.crl_check`]: only(['false'], 'set tls.crl.file to a file with the certificate revocation lists'),
   [`${plugin}.tcp.listener`]: only(['none'], `set the port with ${plugin}.tcp.port instead`),
