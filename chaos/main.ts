@@ -68,7 +68,7 @@ async function run(options: ChaosOptions, io: ChaosIo): Promise<number> {
   io.print(
     plan.leftOut.length === 0
       ? `${counted(count, 'scenario')}, ${faults}; about ${counted(minutes, 'minute')} in total`
-      : `${count} of ${options.scenarios.length} scenarios fit into ${options.seconds} s, ${faults}`,
+      : `${count} of ${options.scenarios.length} scenarios can run within --duration (${options.seconds} s), ${faults}`,
   );
   const { target } = options;
   const about = {

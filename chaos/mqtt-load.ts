@@ -99,7 +99,7 @@ export class MqttLoad implements Load {
       if (performance.now() > deadline)
         return away.length === 0
           ? 'timed out while draining the sessions: messages were still arriving'
-          : `a session could not be resumed at node ${node}`;
+          : `a persistent MQTT session could not be resumed on node ${node}`;
     }
   }
 

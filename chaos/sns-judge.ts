@@ -81,7 +81,7 @@ export class SnsJudge {
     const id = idOf(body);
     const publish = this.#publishes.get(id);
     this.#copies++;
-    if (!publish?.queues.includes(queue)) return this.#report('phantom', id, `does not belong in ${queue}`);
+    if (!publish?.queues.includes(queue)) return this.#report('phantom', id, `was found in ${queue}, but should not have been routed to that queue`);
     if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in ${queue} twice`);
     publish.reached.add(queue);
     if (!isTextOf(id, body)) this.#report('corrupt', id, `has a different body in ${queue}`);
@@ -91,7 +91,7 @@ export class SnsJudge {
     this.#highest.set(group, highest);
     // An unanswered publish may be stored after later ones.
     if (publish.isAnswered && highest > sequenceOf(id))
-      this.#report('order', id, `arrived after number ${highest} in ${queue}`);
+      this.#report('order', id, `arrived in ${queue} after the later message with sequence number ${highest}`);
   }
 
   /** Call this when nothing more arrives. */

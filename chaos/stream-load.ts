@@ -116,7 +116,7 @@ export class StreamLoad {
     }
     await this.stopReading();
     if (incomplete === null) this.#judge.finish();
-    if (seen < recordsMin) incomplete ??= `only ${seen} records of the stream were read`;
+    if (seen < recordsMin) incomplete ??= `too little traffic to check: only ${seen} records of the stream were read`;
     return { seen, violations: this.#judge.violations, incomplete };
   }
 

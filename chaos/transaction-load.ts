@@ -105,7 +105,7 @@ export class TransactionLoad {
       `${name} did not reach the end of the output; its last error: ${this.#lastErrors.get(name) ?? 'none'}`;
     if (unreadable.size > 0) return stuck('uncommitted-reader');
     if (this.#unreadLive.size > unread.size) return stuck('live-reader');
-    if (counts.some(Number.isNaN)) return 'a node did not list its transactions';
+    if (counts.some(Number.isNaN)) return 'the list of Kafka transactions could not be read from a node';
     this.judge.finish([
       ...Array.from(unread, (partition) => `${topic}-${partition}`),
       ...brokers.filter((_, at) => counts[at] !== 0),

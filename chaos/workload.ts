@@ -299,7 +299,7 @@ export class Workload implements Load {
       if (performance.now() > deadline)
         incomplete = isOpen
           ? 'timed out while draining the queues: messages were still arriving'
-          : 'a queue could not be consumed through every node';
+          : 'a queue could not be consumed through at least one of the nodes';
       else if (signal?.aborted === true)
         incomplete = 'the run was interrupted before all remaining messages were consumed';
       if (incomplete !== null) break;

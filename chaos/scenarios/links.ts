@@ -77,7 +77,7 @@ const partitions: readonly Scenario[] = [
   }),
   partition(
     'partition-ring',
-    'each node can reach only some of the other nodes, and no two nodes reach the same set',
+    'each node can reach only some of the other nodes, and no two nodes reach the same set of nodes',
     ring,
   ),
   partition('partition-bridge', 'two groups of nodes are connected only through one node', (stage) => {

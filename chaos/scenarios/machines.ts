@@ -67,7 +67,7 @@ const clockJumps = scenarioOf('clock-jumps', 'the wall clock of a node jumps for
 
 const membership: Scenario = {
   name: 'membership-under-partition',
-  says: 'a node joins and leaves while another node is partitioned',
+  says: 'a node joins and leaves the cluster while a network partition isolates another node',
   needs: ['links', 'membership'],
   nodesMin: 3,
   stallMillisecondsMax: null,

@@ -369,7 +369,7 @@ class LocalTarget implements Target {
       const found = await this.#find(node.name, number);
       if (found !== undefined && found.node !== number)
         throw new Error(
-          `${node.name} was assigned number ${found.node}, but its proxies were set up for number ${number}`,
+          `${node.name} was assigned node number ${found.node}, but its proxies were set up for node number ${number}`,
         );
       return found?.state === 'member';
     });
@@ -395,7 +395,7 @@ class LocalTarget implements Target {
       member.isWanted = wasWanted;
       throw new Error(`${name} cannot leave: ${refusal}`);
     }
-    await this.#until(`${name} has not left`, leaveMillisecondsMax, async () => {
+    await this.#until(`${name} has not left the cluster`, leaveMillisecondsMax, async () => {
       const views = await askViews(this.#reachable(node).map((other) => other.node.http));
       return views.some(({ nodes }) => nodes.every((known) => known.name !== name));
     });
