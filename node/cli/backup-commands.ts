@@ -27,7 +27,7 @@ const backupFlag: Flags = { backup: { value: 'ID', about: 'the backup to use; de
 const vhost = {
   value: 'VHOST',
   about:
-    'only this virtual host. With --topic or --queue, this flag specifies where that topic or queue is, and defaults to /',
+    'only this virtual host. With --topic or --queue: the virtual host that contains the topic or queue (default: /)',
 };
 const where =
   'DIR can also be s3://BUCKET/PREFIX. The credentials and region come from the AWS environment variables, a profile or an IAM role.';
@@ -73,7 +73,7 @@ export const backupCommand: Command = {
       about:
         'deletes old backups and the data that no remaining backup uses; does not need a running cluster or the encryption key',
       flags: {
-        keep: { value: 'COUNT', about: 'the number of complete backups to keep for each cluster and scope' },
+        keep: { value: 'COUNT', about: 'the number of complete backups to keep; backups of each cluster, virtual host, topic or queue are counted separately' },
         'keep-for': {
           value: 'AGE',
           about: 'keeps all backups newer than this age, such as 30d; the latest backup is always kept',
@@ -116,7 +116,7 @@ export const restoreCommand: Command = {
         'max-age': {
           value: 'AGE',
           about:
-            'a longer retention time for restored topics, such as 30d or forever. Use this flag if the restored records would otherwise expire immediately',
+            'extends the retention time of restored topics to AGE, such as 30d or forever. Use this flag if the restored records would otherwise expire immediately',
         },
         ...keyFlag,
         ...storeFlags,

@@ -10,7 +10,7 @@ import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const groupProtocol: Flag = {
   value: 'PROTOCOL',
-  about: 'kafka or amqp; required if a Kafka consumer group and a named AMQP stream consumer have the same name',
+  about: 'the protocol of the group: kafka or amqp; required if a Kafka consumer group and a named AMQP stream consumer have the same name',
   choices: ['kafka', 'amqp'],
 };
 
@@ -18,7 +18,7 @@ const groupProtocol: Flag = {
 const login: Flag = {
   value: 'NAME',
   about:
-    'the user to log in as; default: WARREN_CLI_USER. Without that variable, the command logs in as --user if you give a password, or as guest if you do not',
+    'the user to log in as; default: WARREN_CLI_USER if set; otherwise the value of --user if you give a password; otherwise guest',
 };
 const limited: Flags = {
   user: { value: 'USER', about: 'the user to which the limit applies' },
@@ -126,7 +126,7 @@ export const commands: Readonly<Record<string, Command>> = {
             choices: ['growing', 'no-consumer', 'not-empty', 'unavailable'],
           },
           sort: {
-            ...sort('name, messages, in, out, bytes or age'),
+            ...sort('name, messages, in (publish rate), out (delivery rate), bytes or age (of the oldest message)'),
             choices: ['name', 'messages', 'in', 'out', 'bytes', 'age'],
           },
           limit,
@@ -173,7 +173,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           vhost: onlyVhost,
           name: named,
-          sort: { ...sort('name, messages, in or bytes'), choices: ['name', 'messages', 'in', 'bytes'] },
+          sort: { ...sort('name, messages, in (publish rate) or bytes'), choices: ['name', 'messages', 'in', 'bytes'] },
           limit,
         },
       },
@@ -218,7 +218,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           vhost: onlyVhost,
           name: named,
-          sort: { ...sort('name, records, in or bytes'), choices: ['name', 'records', 'in', 'bytes'] },
+          sort: { ...sort('name, records, in (publish rate) or bytes'), choices: ['name', 'records', 'in', 'bytes'] },
           limit,
         },
       },
@@ -274,7 +274,7 @@ export const commands: Readonly<Record<string, Command>> = {
           },
           topic: {
             value: 'TOPIC',
-            about: 'only this topic, even if the group has never read it; default: all topics that the group has read',
+            about: 'resets offsets only in this topic, which may be new to the group; default: all topics that the group has read',
           },
           partition: { value: 'NUMBER', about: 'only this partition of the topic' },
           protocol: groupProtocol,
@@ -318,17 +318,17 @@ export const commands: Readonly<Record<string, Command>> = {
           number: {
             value: 'NUMBER',
             about:
-              'the transaction number that "warren transactions" shows, so that a newer transaction is not aborted by mistake; default: the currently open transaction',
+              'the number of the transaction to abort, as shown by "warren transactions". Prevents aborting a newer transaction of the same producer by mistake; default: the currently open transaction',
           },
         },
       },
     },
     examples: [
       ['transactions --topic orders', 'finds transactions that block the consumers of a topic'],
-      ['transactions abort billing-1', 'use this if the producer will never reconnect'],
+      ['transactions abort billing-1', 'aborts the transaction of a producer that will never reconnect'],
     ],
     notes: [
-      'Some producers, such as Flink, commit their transaction after a restart. If you abort that transaction, its records are lost.',
+      'Some producers, such as Flink, commit their transaction after a restart. If you abort the transaction before the producer restarts, its records are lost.',
     ],
     load: async () => (await import('./commands/transactions.ts')).transactions,
   },
@@ -425,7 +425,7 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           vhost: onlyVhost,
           name: named,
-          sort: { ...sort('name, channels, received or sent'), choices: ['name', 'channels', 'received', 'sent'] },
+          sort: { ...sort('name, channels, received (bytes from the client) or sent (bytes to the client)'), choices: ['name', 'channels', 'received', 'sent'] },
           limit,
         },
       },
@@ -436,7 +436,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
     },
     examples: [
-      ['connections --sort received', 'clients that have sent the most data first'],
+      ['connections --sort received', 'lists the clients that sent the most data at the top'],
       ['connections close "127.0.0.1:50000 -> 127.0.0.1:5672"', ''],
     ],
     load: async () => (await import('./commands/connections.ts')).connections,
@@ -452,7 +452,7 @@ export const commands: Readonly<Record<string, Command>> = {
           'shows the queues with the highest rates until you press q. If the output is not a terminal, the list is printed once',
         flags: {
           vhost: onlyVhost,
-          sort: { value: 'COLUMN', about: 'sorts by name, messages, in, out, bytes or age; default: in' },
+          sort: { value: 'COLUMN', about: 'sorts by name, messages, in (publish rate), out (delivery rate), bytes or age (of the oldest message); default: in' },
           interval,
         },
       },
@@ -460,7 +460,7 @@ export const commands: Readonly<Record<string, Command>> = {
         words: '',
         about: 'shows the connections that have sent the most data until you press q',
         flags: {
-          sort: { value: 'COLUMN', about: 'sorts by name, channels, received or sent; default: received' },
+          sort: { value: 'COLUMN', about: 'sorts by name, channels, received (bytes from the client) or sent (bytes to the client); default: received' },
           interval,
         },
       },
@@ -520,7 +520,7 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     notes: [
       'Exits with status 1 if a message cannot be routed to a queue. If a node fails during the command, the ' +
-        'error reports the line from which to publish again.',
+        'error reports the input line from which to resume publishing.',
     ],
     load: async () => (await import('./commands/publish.ts')).publish,
   },
@@ -628,7 +628,7 @@ export const commands: Readonly<Record<string, Command>> = {
       '': {
         words: 'QUEUE ID...',
         about: 'sends the dead letters with these IDs back to their source queues. Use "warren find" to get the IDs',
-        flags: { vhost, to: { value: 'QUEUE', about: 'moves the messages to this queue instead' } },
+        flags: { vhost, to: { value: 'QUEUE', about: 'moves the messages to this queue instead of their source queues' } },
       },
     },
     examples: [['replay failed-orders 12-345-0 12-377-4', '']],
@@ -644,7 +644,7 @@ export const commands: Readonly<Record<string, Command>> = {
         about: 'starts a background job that sends all dead letters in QUEUE back to their source queues',
         flags: {
           vhost,
-          to: { value: 'QUEUE', about: 'moves the messages to this queue instead' },
+          to: { value: 'QUEUE', about: 'moves the messages to this queue instead of their source queues' },
           'per-second': { value: 'N', about: 'the maximum number of messages to move per second; default: 10000' },
         },
       },
@@ -728,7 +728,7 @@ export const commands: Readonly<Record<string, Command>> = {
     examples: [
       [
         'limits set max-messages-per-second 1000 --user clerk',
-        'applies across all nodes; faster publishers are throttled',
+        "limits the user's total rate across all nodes by throttling publishers",
       ],
       ['limits set max-connections 200 --vhost shop', ''],
     ],
@@ -742,7 +742,7 @@ export const commands: Readonly<Record<string, Command>> = {
       list: {
         words: '',
         about: 'lists policies',
-        flags: { vhost: onlyVhost, operator: { about: 'lists operator policies instead' } },
+        flags: { vhost: onlyVhost, operator: { about: 'lists operator policies instead of regular policies' } },
       },
       set: {
         words: 'POLICY PATTERN DEFINITION',
@@ -811,7 +811,7 @@ export const commands: Readonly<Record<string, Command>> = {
           "deletes one node's replica of a Raft group and copies it again from the other nodes. GROUP is meta (the cluster metadata) or a shard (a Raft group that stores queues or streams), such as shard-1",
       },
     },
-    examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica on the node at that address']],
+    examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica of shard-1 on the node given by --http']],
     notes: [
       'Use this command for a replica that has halted after an error; "warren health" shows the cause. The request ' +
         "is rejected unless another node is the group's leader and all other nodes are reachable.",

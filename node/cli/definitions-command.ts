@@ -18,7 +18,7 @@ export const definitionsCommand: Command = {
         },
         paused: {
           about:
-            'marks all pushes, shovels and upstreams as paused, for import into a cluster that runs alongside this cluster',
+            'exports all pushes, shovels and federation upstreams as paused. Use this flag if the exporting and importing clusters will run at the same time',
         },
       },
     },

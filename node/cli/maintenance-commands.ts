@@ -58,7 +58,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       leave: {
         words: 'NODE',
         about: 'removes a node permanently. Its replicas move to other nodes, and then its process exits',
-        flags: { force: { about: 'proceeds even if only one copy of each message would remain' } },
+        flags: { force: { about: 'removes the node even if each message would be left with only one replica' } },
       },
       replace: {
         words: 'NODE [NAME]',
@@ -74,7 +74,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
             about:
               'waits up to this time for all queues and streams to reach the new replica count, and exits with status 1 on timeout',
           },
-          force: { about: 'proceeds even if only one copy of each message would remain' },
+          force: { about: 'allows reducing the number of replicas to 1' },
         },
       },
     },

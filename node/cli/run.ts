@@ -79,7 +79,7 @@ async function openApi(
   const authorities = given.text('ca-file');
   const trusted = authorities === undefined ? undefined : readFile('ca-file', authorities);
   if (http === undefined && which === 'named')
-    throw usageError('--http HOST:PORT is required, because this command changes one specific node');
+    throw usageError('--http HOST:PORT is required, to select the node that this command changes');
   const login = await readLogin(action, given, environment);
   return new Api(readAddress(http ?? (await findHere(local(), which, printer))), login, trusted);
 }

@@ -34,7 +34,7 @@ export const shovelFieldFlags: Flags = {
   'src-delete-after': {
     value: 'COUNT',
     about:
-      'deletes the shovel after this number of messages; queue-length means the number of messages now in the queue',
+      'deletes the shovel after it has moved COUNT messages. With the value queue-length, the shovel moves only the messages that exist when it starts',
   },
   'dest-queue': { value: 'QUEUE', about: 'the destination queue or stream' },
   'dest-exchange': {
@@ -49,18 +49,18 @@ export const shovelFieldFlags: Flags = {
   'dest-queue-args': pairs('an argument for declaring the destination queue if it does not exist'),
   'dest-predeclared': { about: 'waits for the destination to exist instead of declaring it' },
   'dest-publish-properties': pairs('a message property to set, such as delivery_mode=2'),
-  'dest-add-forward-headers': { about: 'adds the header x-shovelled' },
+  'dest-add-forward-headers': { about: 'adds the header x-shovelled, which records the source and destination of the shovel' },
   'dest-add-timestamp-header': { about: 'adds the header x-shovelled-timestamp' },
   'dest-unroutable': {
     value: 'ACTION',
-    about: 'what to do when the exchange cannot route a message: wait or drop; default: wait',
+    about: 'what to do when the exchange cannot route a message: wait (block the shovel) or drop (discard the message); default: wait',
     choices: ['wait', 'drop'],
   },
   ...remoteFlags,
   'max-hops': {
     value: 'COUNT',
     about:
-      'the maximum number of broker-to-broker shovels that a message may pass through; 0 means no limit; default: 32',
+      'the maximum number of times that a message may be shoveled between brokers, to stop loops; 0 means no limit; default: 32',
   },
   paused: { about: 'pauses the shovel, so that it moves nothing until you resume it' },
 };

@@ -103,7 +103,7 @@ export const backup: Programs = {
       const verdict =
         damage.length === 0
           ? `${what} is intact: ${summaryOf(manifest)}`
-          : `${what} is damaged. Run "warren backup --full" to create a backup that does not reuse its data`;
+          : `${what} is damaged. Run "warren backup --full" to create a backup that does not reuse the damaged data`;
       for (const line of [verdict, ...damage, ...missing.map((one) => `the backup is incomplete: ${one}`)])
         printer.line(printable(line));
     }

@@ -155,7 +155,7 @@ export function statusText(view: ClusterView): string {
     const [from, to] = [voters, target].map((all) => all.map(nameOf).join(', '));
     lines.push(
       isWithin
-        ? `shard-${group} stays on ${to}, but is moving to another OS process`
+        ? `shard-${group} stays on ${to}, but is moving to another Warren process on the same node`
         : `shard-${group} is moving from ${from} to ${to}`,
     );
   }

@@ -140,7 +140,7 @@ function checkLinks({ nodes, missing_nodes: missing }: Checkup): Check {
       'links',
       'warning',
       `no response from ${silent.join(', ')}`,
-      'the checks below do not include these nodes: check their logs and their version',
+      'the checks below skip the nodes that did not respond: check the logs and versions of those nodes',
     );
   return result(
     'links',
@@ -176,7 +176,7 @@ function checkSettings({ nodes }: Checkup): Check[] {
     }
     if (nodesByValue.size < 2) return [];
     const values = Array.from(nodesByValue, ([value, names]) => `"${value}" on ${names.join(', ')}`);
-    const hint = 'give all nodes the same settings, because clients and replicas can be on any node';
+    const hint = 'give all nodes the same settings, because any node can serve a client or store a replica';
     return [result('settings', 'warning', `${setting} differs between nodes: ${values.join('; ')}`, hint)];
   });
   if (warnings.length > 0 || reporting.length === 0) return warnings;

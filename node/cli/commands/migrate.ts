@@ -270,7 +270,7 @@ class Migration {
     // Clients that make and delete empty queues must not hold up the end.
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
     return missed.map(
-      (queue) => `${labelOf(queue)}: may still have messages: the source broker has just stopped listing this queue`,
+      (queue) => `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue list`,
     );
   }
 
@@ -420,7 +420,7 @@ class Migration {
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
       streams.length > 0 &&
         !given.has('leave-streams') &&
-        'stream records are not migrated: consume them from the source broker, then add --leave-streams',
+        'stream records are not migrated: consume them from the source broker, then run the command again with --leave-streams',
       retained.length > 0 &&
         !given.has('leave-retained') &&
         'some retained MQTT messages may not have been copied: see the reasons above, or add --leave-retained to finish without those messages',

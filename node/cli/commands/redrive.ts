@@ -19,7 +19,7 @@ async function show(call: Call): Promise<number> {
     );
   if (!isJson && state === 'failed')
     printer.line(
-      'a dead letter has no queue to be sent to. Declare the queue that the message came from, or choose another queue with --to',
+      'a dead letter could not be moved, because its destination queue is unknown or does not exist. Declare the queue that the message came from, or choose another queue with --to',
     );
   return state === 'failed' ? 1 : 0;
 }

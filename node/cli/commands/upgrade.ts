@@ -29,7 +29,7 @@ export const upgrade: Programs = {
     const node = await call.api();
     if ((await readState(node)).state === 'finishing')
       throw new CommandError(
-        'it is too late to keep a rollback possible: all nodes run the new release, and its features are being enabled',
+        'it is too late to hold the upgrade for a rollback: all nodes run the new release, and its features are being enabled',
       );
     // The time makes each hold a new one, whose hours count from the beginning.
     await node.ask(holdPath, { method: 'PUT', body: { value: { hours, given: new Date().toISOString() } } });

@@ -151,7 +151,7 @@ class Check {
     const result = readConfig({ flags: ['--config', file], environment: withoutSettings(this.#call.environment) });
     if (!result.ok) {
       for (const what of result.error.split('\n'))
-        this.blocked.push({ what, step: 'A node does not start with this file. Correct or remove the line.' });
+        this.blocked.push({ what, step: 'A Warren node cannot start with this configuration file. Correct or remove the line.' });
       return;
     }
     this.moves.push(`the settings in ${file}: start each node with --config`);
@@ -212,7 +212,7 @@ class Check {
     if (exclusive.length > 0)
       this.differences.push({
         what: `Exclusive queues are not migrated, because each belongs to the client connection that declared it: ${named(exclusive)}`,
-        step: 'Connect the clients that use these queues to both brokers until the last publisher has moved.',
+        step: 'Keep clients with exclusive queues connected to both brokers until all publishers have switched to Warren.',
       });
   }
 
@@ -252,7 +252,7 @@ class Check {
         },
         {
           what: 'Retained MQTT messages are not part of the definitions, and only a RabbitMQ node can list them',
-          step: `Run the migration with --retained-topics topics.txt, and in a cluster with --from-nodes. To create that file, run: ${listCommand} > topics.txt`,
+          step: `Run the migration with --retained-topics topics.txt. If RabbitMQ has several nodes, also pass --from-nodes. To create topics.txt, run: ${listCommand} > topics.txt`,
         },
       );
     return notes;

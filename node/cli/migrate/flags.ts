@@ -4,7 +4,7 @@ import type { Flags } from '../command.ts';
 
 export const otherFlags: Flags = {
   'from-user': { value: 'NAME', about: 'an administrator on the source broker; default: guest' },
-  'from-password-file': { value: 'FILE', about: "a file with that user's password on the first line" },
+  'from-password-file': { value: 'FILE', about: "a file whose first line is the password for --from-user" },
   'from-ca-file': {
     value: 'FILE',
     about: 'a file with the CA certificates of the source broker, if it uses a private CA',
@@ -33,11 +33,11 @@ export const otherFlags: Flags = {
   timeout: {
     value: 'SECONDS',
     about:
-      'the timeout for AMQP responses. The command also waits this long for a queue that it cannot empty, and for messages in flight after Ctrl-C; default: 30',
+      'the timeout for AMQP responses. Also limits the wait for a queue that the command cannot empty, and the wait for in-flight messages after Ctrl-C; default: 30',
   },
   'statistics-age': {
     value: 'SECONDS',
-    about: "how far out of date the message counts in the source broker's management API can be; default: 15",
+    about: "the maximum age of the message counts in the source broker's management API. The command waits this long before it treats the source queues as empty; default: 15",
   },
 };
 
@@ -55,6 +55,6 @@ export const endFlags: Flags = {
   },
   'ignore-delivery-limits': {
     about:
-      'also migrates queues with a low delivery limit. If this command fails, the source broker may drop messages that reach the limit',
+      "migrates a queue even if another failed attempt could exceed the queue's delivery limit and make the source broker drop messages",
   },
 };

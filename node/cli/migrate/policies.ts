@@ -33,7 +33,7 @@ export async function withoutEndangering(
     if (found !== undefined) {
       note(
         `policy '${name}' was not imported, because it could cause ${labelOf(found)} to drop migrated messages. ` +
-          "None of the policy's settings apply on Warren. Review the policy now, and set it yourself when it is safe",
+          "None of the policy's settings apply on Warren. Review the policy now, and create it on Warren once it can no longer drop migrated messages",
       );
       return false;
     }
