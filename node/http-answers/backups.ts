@@ -32,15 +32,15 @@ export const RestoreRun = v.object({
         backup: text,
         began: about(
           integer,
-          'The start time, which identifies this restore. Restoring the same backup again is a separate restore, and adds the messages again.',
+          'The start time of the restore, which also serves as its ID. A later restore of the same backup has a different ID and adds the messages again.',
         ),
         isAlone: about(
           flag,
-          'True if the cluster was empty when this restore checked it. The restore may have added data since then.',
+          'True if the restore has passed its initial check that the cluster is empty. The restore may have added data since the check.',
         ),
         queuesDone: about(
           v.optional(integer),
-          'The number of queues whose messages are fully restored. These queues are not checked again.',
+          'The number of queues whose messages are fully restored. A resumed restore skips these queues.',
         ),
       }),
     ),
@@ -78,11 +78,11 @@ export const RestoreState = v.object({
   run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
   rival: about(
     v.nullable(text),
-    'The backup used by another unfinished restore of this queue or stream. Null if there is no other restore.',
+    'If a different, unfinished restore is writing to this queue or stream, the backup that it is restoring. Otherwise null.',
   ),
   has_readers: about(
     flag,
-    'True if nothing has been restored into the stream yet and it has consumers, not counting Kafka and Redis clients.',
+    'True if the stream has consumers and no records have been restored into it yet. Kafka and Redis clients do not count as consumers.',
   ),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });

@@ -9,7 +9,7 @@ const limits = v.record(text, integer);
 const accounts = v.optional(
   about(
     table,
-    "For an SQS queue, a map from each account ID in the queue's ARNs to a virtual host. Null means the queue's own virtual host.",
+    "For an SQS queue, maps each AWS account ID in the queue's ARNs to the virtual host that the ID represents. A null value represents the queue's own virtual host.",
   ),
 );
 

@@ -78,7 +78,7 @@ export type Settled = Shape<typeof Settled>;
 
 export const BatchProblem = about(
   v.object({ ...Problem.entries, ...optional({ messages: publishes, leases }) }),
-  'The error of the first item that failed, with the results of all items in request order.',
+  'The error response for a batch request. It describes the first item that failed, and lists the result of every item in request order.',
 );
 export type BatchProblem = Shape<typeof BatchProblem>;
 

@@ -23,7 +23,7 @@ export const Redrive = v.object({
   state: v.picklist(['running', 'done', 'cancelled', 'failed']),
   total: integer,
   moved: integer,
-  on_their_way: about(integer, 'The number of moved messages that have not reached their destination queue yet.'),
+  on_their_way: about(integer, 'The number of messages that the redrive has removed from the dead-letter queue but that have not reached their destination queue yet.'),
   started_at: time,
 });
 export type Redrive = Shape<typeof Redrive>;
@@ -103,7 +103,7 @@ const messageCounts = {
   messages_delayed: integer,
   messages_dlx: about(
     integer,
-    'The number of dead letters and redriven messages that are in transit to another queue.',
+    'The number of messages that are in transit to another queue because they were dead-lettered or are being redriven (sent back from a dead-letter queue).',
   ),
   messages_details: Details,
   messages_ready_details: Details,

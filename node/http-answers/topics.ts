@@ -13,7 +13,7 @@ export const ListedTopic = v.object({
   name: text,
   vhost: text,
   partitions: integer,
-  plain: about(flag, 'True if the topic is a single stream without an exchange.'),
+  plain: about(flag, 'True if the topic is a single standalone stream. False if its partitions are streams that are bound to an exchange.'),
   settings,
   retention: Retention,
   records: about(known, 'The number of records. Null if a partition is not responding.'),
@@ -67,20 +67,20 @@ export const Topic = v.object({
   ...optional({
     held_records: about(
       integer,
-      'For a topic with transactions, the number of offsets between the start of the first open transaction and the end of the partition. The value is the total for all partitions.',
+      "For a topic with transactions, the distance in offsets from the start of each partition's oldest open transaction to the end of the partition, summed over all partitions.",
     ),
     readers: about(v.array(TopicReader), "The topic's consumers and consumer groups, slowest first."),
     readers_complete: about(flag, 'False if the list in `readers` may be incomplete because a node is not responding.'),
     history: v.object({
       ...{ publish_rate: Samples, read_rate: Samples, lag_max: Samples },
-      reader: about(v.nullable(text), 'The consumer or consumer group whose lag `lag_max` reports.'),
+      reader: about(v.nullable(text), 'The consumer or consumer group that the lag samples in `lag_max` belong to.'),
     }),
   }),
 });
 export type Topic = Shape<typeof Topic>;
 
 export const TopicPartitions = v.object({
-  is_queue: about(flag, 'True if a queue or plain stream has the same name as the topic.'),
+  is_queue: about(flag, 'True if a queue or a standalone stream has the same name as the topic.'),
   partitions: v.array(v.object({ partition: integer, stream: text, routing_key: v.nullable(text) })),
 });
 export type TopicPartitions = Shape<typeof TopicPartitions>;
@@ -98,7 +98,7 @@ export const ListedGroup = v.object({
   ...group,
   members: about(
     known,
-    'The number of members. For a Redis consumer group, the highest number of consumers on any one of its streams.',
+    'The number of members. For a Redis consumer group that reads several streams, the number of consumers on the stream that has the most consumers.',
   ),
   topics: texts,
   partitions: integer,

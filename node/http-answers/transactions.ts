@@ -12,7 +12,7 @@ export const Transaction = v.object({
   age_seconds: integer,
   deadline: about(
     integer,
-    'The time at which the transaction is aborted if it is still open, in milliseconds since the Unix epoch.',
+    'The time at which the transaction times out, in milliseconds since the Unix epoch. A transaction that is still open at this time is aborted.',
   ),
   producer_id: about(text, 'The producer ID, a 63-bit integer written as a string.'),
   producer_epoch: integer,

@@ -117,7 +117,7 @@ function textEnd(text: string, start: number): number | JsonProblem {
     if (end > at) at = end;
     else if (character === undefined) return { at: start, text: 'a string without a closing quote' };
     else if (character === '\\')
-      return { at, text: 'a single backslash in a string: write it twice, as in "^a\\\\.b$"' };
+      return { at, text: 'a single backslash in a string: escape it with a second backslash, as in "^a\\\\.b$"' };
     else if (character === '\n' || character === '\r')
       return { at, text: 'a line break in a string: the closing quote may be missing' };
     else return { at, text: `the control character ${JSON.stringify(character).slice(1, -1)} in a string` };

@@ -62,7 +62,7 @@ export const listQuery = {
   page: f.optional(
     f.about(
       f.numeric(f.wholeNumber(1)),
-      'The page number. If it is set, the response is a page object instead of a plain list.',
+      'The page number. If set, the response is an object that contains one page of rows in `items`, instead of a plain list.',
     ),
   ),
   page_size: f.optional(

@@ -41,13 +41,13 @@ export function auditRoutes(context: Context): Route[] {
           const nodes = missing.map(({ node }) => node).join(', ');
           throw new BrokerError(
             'unavailable',
-            `cannot read the audit log, because nodes that may store it are not responding (${nodes}): try again`,
+            `cannot read the audit log, because nodes that may have audit logging enabled are not responding (${nodes}): try again`,
           );
         }
         if (kept.length === 0)
           throw new BrokerError(
             'not-found',
-            'the audit log is disabled on all nodes: set audit.bytes.max to enable it',
+            'the audit log is disabled on all nodes: set audit.bytes.max to at least 8MiB to enable it',
           );
         const entries = kept.flat().sort((a, b) => b.at - a.at);
         const items = entries.slice(0, filter.limit).map(({ at, remoteAddress, ...rest }) => ({

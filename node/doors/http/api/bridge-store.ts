@@ -106,7 +106,7 @@ export class BridgeStore {
     const found = this.find(bridge);
     if (found === undefined || hasTag(principal, 'administrator')) return;
     if (this.#reaches(principal, found, changeableVhosts(this.#admin.metadata.access, principal))) return;
-    const text = `${bridge.component} '${bridge.name}' belongs to another user: changing it requires permissions in both its source and destination vhosts`;
+    const text = `${bridge.component} '${bridge.name}' belongs to another user: to change it, you need permissions in both its source and destination vhosts`;
     throw new BrokerError('not-authorised', text);
   }
 
@@ -279,7 +279,7 @@ export class BridgeStore {
     const stored = this.open(present);
     if (stored === null)
       throw badRequest(
-        `${bridge.component} '${bridge.name}' was encrypted with a different cluster secret: define it again, or set cluster.secret.previous to that secret`,
+        `${bridge.component} '${bridge.name}' was encrypted with a different cluster secret: set cluster.secret.previous to the old secret. If the old secret is lost, define the ${bridge.component} again`,
       );
     const { paused = false, ...rest } = stored.definition;
     if (verb === (paused ? 'pause' : 'resume')) return this.#reviews.ask();

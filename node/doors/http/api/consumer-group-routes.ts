@@ -20,7 +20,7 @@ import { checkOffset, readPlace } from './places.ts';
 const protocol = f.optional(
   f.about(
     f.oneOf('kafka', 'amqp'),
-    'Selects the Kafka consumer group or the named reader (an AMQP stream consumer with a stored offset) when both have the same name.',
+    'If a Kafka consumer group and an AMQP stream consumer with a stored offset have the same name, `kafka` selects the group and `amqp` selects the stream consumer.',
   ),
 );
 const moveBody = f.exactObject({
@@ -48,7 +48,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups',
       listing(
-        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named readers (AMQP stream consumers with stored offsets) with their members, topics and lag. The list includes up to 10,000 groups from each broker process, or fewer if their data exceeds `question.answer.bytes.max`. The groups with the lowest lag are omitted first.',
+        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named readers (AMQP stream consumers with stored offsets) with their members, topics and lag. The list includes up to 10,000 groups from each broker process, or fewer if the response from the process would exceed `question.answer.bytes.max`. The groups with the lowest lag are omitted first.',
         ListedGroup,
       ),
       (request) => listed(request, () => true),
@@ -186,12 +186,12 @@ function checkOutcome(outcome: GroupOutcome, name: string, vhost: string): void 
     case 'full':
       throw new BrokerError(
         'resource-error',
-        `there is no space left to store the offsets of consumer group '${name}': delete other groups`,
+        `there is no space left to store the offsets of consumer group '${name}': delete unused consumer groups`,
       );
     case 'too-large':
       throw new BrokerError(
         'content-too-large',
-        `the offsets of consumer group '${name}' exceed kafka.group.bytes.max`,
+        `the offsets of consumer group '${name}' exceed kafka.group.bytes.max, the size limit for an offset commit`,
       );
     default:
       throw new BrokerError('unavailable', `consumer group '${name}' currently has no coordinator: try again`);

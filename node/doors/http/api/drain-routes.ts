@@ -24,7 +24,7 @@ export function drainRoutes(context: Context): Route[] {
       'nodes/:node/drain',
       {
         about:
-          'Drains a node for maintenance. The node transfers its leader roles to other nodes and accepts no new ones until it restarts or the drain is canceled.',
+          'Drains a node for maintenance. The node transfers leadership of its Raft groups to other nodes. It does not become a leader again until it restarts or the drain is canceled.',
         answers: { 200: Drain },
       },
       answer(true),

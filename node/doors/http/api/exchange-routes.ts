@@ -133,7 +133,7 @@ export function exchangeRoutes(context: Context): Route[] {
       'exchanges/:vhost/:exchange/destinations',
       {
         about:
-          'Lists the queues that a message would be routed to, before selectors are applied. Nothing is published.',
+          'Lists the queues that a message would be routed to, without applying JMS selectors (message filters). Nothing is published.',
         query: {
           routing_key: f.optional(f.shortText, ''),
           headers: f.optional(

@@ -31,12 +31,12 @@ const ageMax = 3600;
 const ageField = (of: string) =>
   f.unchecked({
     type: 'number',
-    description: `Adds samples of ${of} to the response. The value is the number of seconds of history.`,
+    description: `The number of seconds of history for which the response includes samples of ${of}.`,
   });
 const incrementField = f.unchecked({ type: 'number', description: 'The interval between samples, in seconds.' });
 export const rangeQuery = {
-  ...{ lengths_age: ageField('queued messages'), lengths_incr: incrementField },
-  ...{ msg_rates_age: ageField('rates'), msg_rates_incr: incrementField },
+  ...{ lengths_age: ageField('the queue length'), lengths_incr: incrementField },
+  ...{ msg_rates_age: ageField('the message rates'), msg_rates_incr: incrementField },
 };
 export type RangeQuery = f.Values<typeof rangeQuery>;
 

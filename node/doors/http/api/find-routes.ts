@@ -188,7 +188,7 @@ async function replay(
   const reasons = {
     'not ready': 'a consumer has the message, or it is no longer in the queue',
     'no target':
-      'the message was not dead-lettered from another queue, or its source queue was deleted: specify a destination queue',
+      'the message has no source queue to be sent back to, because it was not dead-lettered from another queue or the source queue was deleted: specify a destination queue',
     'not taken':
       'the message could not be removed from the queue. It may be unacked, another message in its ordered group may be unacked, or too many delayed messages may be ahead of it',
   };

@@ -74,7 +74,7 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       'health/checks/:check/:about',
-      checking('Runs a health check that takes an argument, such as a port or a protocol.'),
+      checking('Runs a health check that requires an argument: `port-listener` with a port, or `protocol-listener` with a protocol.'),
       (_, { check, about }) => answer(checkHealth(context, [check, about])),
     ),
     route(
@@ -88,7 +88,7 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       `${leaderless}/all-vhosts/pattern/:pattern`,
-      checking('Returns 503 and a list of queues if any queue that matches the pattern has no leader.'),
+      checking('Returns 503 and a list of queues if any queue whose name matches the pattern has no leader.'),
       (_, { pattern }) => withoutLeader(null, pattern),
     ),
     route(

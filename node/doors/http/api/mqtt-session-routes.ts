@@ -22,7 +22,7 @@ import { queueKind } from './objects.ts';
 import { choose } from './queue-choice.ts';
 
 const onlyHelp =
-  'Filters sessions by the state of their queue: `not-empty`, `growing`, or `no-consumer` (has messages but no consumer).';
+  'Filters MQTT sessions by the state of the queue that stores their messages: `not-empty`, `growing`, or `no-consumer` (has messages but no consumer).';
 const sessionQuery = { ...listQuery, only: f.optional(f.about(f.text, onlyHelp)) };
 const sessionList = (about: string) => ({ ...listing(about, MqttSession), query: sessionQuery });
 const names = { client: 'The MQTT client ID.' };

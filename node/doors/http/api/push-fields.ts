@@ -111,10 +111,10 @@ function topicProblem(definition: PushDefinition): string | null {
       ? null
       : `${field ?? 'format sns'} requires an SNS topic: set topic, or remove this field`;
   }
-  if (!isBridgeQueue(queue)) return 'queue: a push for an SNS topic creates its own queue; remove this field';
+  if (!isBridgeQueue(queue)) return 'queue: remove this field, because Warren creates the queue automatically for a push that delivers from an SNS topic';
   if (format !== 'sns')
     return 'format must be sns for an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
-  if (definition.offset !== undefined) return 'offset applies only to streams: remove it';
+  if (definition.offset !== undefined) return 'offset applies only to streams, not to SNS topics: remove it';
   const parsed = parseJson(attributes);
   if (!isObject(parsed) || Object.values(parsed).some((one) => typeof one !== 'string'))
     return 'attributes must be a JSON object whose values are strings';
@@ -145,6 +145,6 @@ function combinationProblem(definition: PushDefinition): string | null {
   if (missing.length % awsFields.length > 0)
     return `${missing[0]} is missing: an AWS signature requires ${f.inWords(awsFields, 'and')}`;
   if (format !== 'lambda' && (definition.batch ?? 1) > 1)
-    return `batch requires the format lambda, because ${format} sends one message per request: remove batch`;
+    return `batch requires the format lambda, because the format ${format} sends one message per request: remove batch`;
   return null;
 }

@@ -29,7 +29,7 @@ export function schemaRoutes({ admin }: Context, registry?: SchemaRegistry): Rou
     if (!registry.hasVhosts && !seesEveryVhost(metadata, principal))
       throw new BrokerError(
         'access-refused',
-        `user '${principal.user}' may not read the schema registry, which can hold schemas of other virtual hosts: to allow it, add '${vhost}' to schema.registry.vhosts`,
+        `user '${principal.user}' may not read the schema registry, because it can hold schemas of other virtual hosts: to allow access, add '${vhost}' to schema.registry.vhosts`,
       );
     return ok(await registry.fetchSchema(Number(id)));
   };

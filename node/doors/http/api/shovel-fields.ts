@@ -74,7 +74,7 @@ export function readShovelFields(value: Description, what: string, kept: ShovelD
   for (const field of bareMessageFields)
     if (field in given)
       throw badRequest(
-        `${what}.${field} is not supported, because AMQP 1.0 does not allow an intermediary to change a message. RabbitMQ has ignored it since 4.2: remove it`,
+        `${what}.${field} is not supported, because AMQP 1.0 does not allow an intermediary to change a message. Remove this field, which RabbitMQ 4.2 and later ignore`,
       );
   checkSpelling(given, fields, what);
   const read = f.check(schema, given, what);
@@ -155,7 +155,7 @@ function amqp10DestinationProblem(definition: ShovelDefinition): string | null {
   );
   if (field !== undefined) return `${field} cannot be used with AMQP 1.0: remove it, or use dest-protocol amqp091`;
   return definition['dest-unroutable'] === 'drop'
-    ? 'dest-unroutable cannot be drop, because AMQP 1.0 does not report why a message was released: remove this field'
+    ? 'dest-unroutable cannot be drop, because AMQP 1.0 does not report whether the destination released (returned) a message as unroutable or for another reason: remove this field'
     : null;
 }
 
@@ -163,7 +163,7 @@ function endsProblem(definition: ShovelDefinition): string | null {
   if ((definition['src-queue'] ?? definition['src-exchange'] ?? definition['src-address']) === undefined)
     return 'src-queue is missing: specify a queue or stream, or set src-exchange';
   if ('src-exchange' in definition && definition['src-queue-args']?.['x-queue-type'] === 'stream')
-    return "src-queue-args: a shovel's internal queue cannot be a stream; bind a stream to the exchange and use it as src-queue";
+    return "src-queue-args: a shovel's internal queue cannot be a stream; bind your own stream to the source exchange, and set src-queue to that stream instead of setting src-exchange";
   for (const side of ['src', 'dest'] as const) {
     const [queue, exchange] = [definition[`${side}-queue`], definition[`${side}-exchange`]];
     if (queue !== undefined && exchange !== undefined)

@@ -166,7 +166,7 @@ function queueMisfit(metadata: MetadataView, field: string, end: QueueEnd, isOwn
   if (queue !== undefined)
     return queue.exclusive === null ? null : `${field}: '${name}' is exclusive to a connection; choose another queue`;
   if (metadata.topics.inPartitions(vhost, name) !== undefined)
-    return `${field}: '${name}' is a partitioned topic; specify one of its streams, such as '${name}-0'`;
+    return `${field}: '${name}' is a partitioned topic; specify the stream of one partition, such as '${name}-0'`;
   const isReserved = !isOwn && name.startsWith('amq.');
   return isReserved
     ? `${field}: there is no queue '${name}', and the prefix amq. is reserved; choose another name`

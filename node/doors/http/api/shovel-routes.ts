@@ -60,7 +60,7 @@ export function shovelRoutes(context: Context): Route[] {
       const shovel = { ...names, component };
       if (bridges.shovelTerms(bridges.get(request.principal, shovel))?.definition.internal === true)
         throw badRequest(
-          `shovel '${names.name}' is protected because it is marked as internal: redefine it without the internal field, or use DELETE /api/parameters/shovel/VHOST/NAME`,
+          `shovel '${names.name}' is protected because it is marked as internal: to delete the shovel, first redefine it without the internal field, or use DELETE /api/parameters/shovel/VHOST/NAME`,
         );
       await bridges.delete(request, shovel);
       return done;

@@ -56,7 +56,7 @@ export function streamRoutes(context: Context): Route[] {
       'topics/:vhost/:topic/partitions',
       {
         about:
-          "Lists a topic's partitions, each with its stream and the routing key that binds the stream to the topic's exchange.",
+          "Lists a topic's partitions. Each entry has the stream that stores the partition, and the routing key that binds the stream to the topic's exchange.",
         answers: { 200: TopicPartitions },
       },
       (request, { vhost, topic }) =>

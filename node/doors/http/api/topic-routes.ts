@@ -31,7 +31,7 @@ const topicBody = f.exactObject({
   if: f.optional(
     f.about(
       f.oneOf('absent', 'present'),
-      'With `absent`, the request only creates a new topic. With `present`, it only updates an existing topic.',
+      'A precondition. `absent` requires that the topic does not exist yet, and `present` requires that the topic already exists.',
     ),
   ),
 });
@@ -58,7 +58,7 @@ export function topicRoutes(context: Context): Route[] {
       'GET',
       'topics/:vhost/:topic',
       {
-        about: 'Returns a topic with its streams and its effective settings.',
+        about: 'Returns a topic with its effective settings and its partitions, each of which is stored as a stream.',
         query: topicQuery,
         answers: { 200: Topic },
       },

@@ -18,7 +18,7 @@ type Statuses = readonly (StreamStatus | undefined)[];
 const streamsAtOnce = 100;
 
 export const topicQuery = {
-  streams_from: f.optional(f.about(f.digits(9), 'The first partition to include in `streams`.'), 0),
+  streams_from: f.optional(f.about(f.digits(9), 'The lowest partition number to include in the `streams` list of the response.'), 0),
   streams_count: f.optional(f.digits(9)),
   readers: f.about(
     f.queryFlag,
@@ -31,7 +31,7 @@ export const topicQuery = {
   reader: f.optional(
     f.about(
       f.text,
-      'The consumer or consumer group whose lag `history` reports: `kafka:NAME`, `amqp:NAME` or `redis:NAME`. The default is the slowest one.',
+      'Selects the consumer or consumer group for the lag history in the response: `kafka:NAME`, `amqp:NAME` or `redis:NAME`. The default is the slowest consumer or group.',
     ),
   ),
 };

@@ -26,7 +26,7 @@ const abortBody = f.exactObject({
   id: f.about(f.text, 'The transactional ID.'),
   number: f.about(
     f.wholeNumber(1),
-    "The transaction's `number` from the transaction list. It prevents aborting a later transaction with the same ID.",
+    "The transaction's `number` from the transaction list. The number ensures that the request does not abort a newer transaction with the same transactional ID.",
   ),
 });
 

@@ -86,7 +86,7 @@ function refuseHidingDatabase(metadata: Pick<MetadataView, 'queues'>, name: stri
   const queue = /^[1-9]\d?$/.test(name) ? queueOfDatabase(metadata.queues(), null, Number(name)) : null;
   if (queue !== null)
     throw badRequest(
-      `vhost '${name}' was not created: Redis clients would use this vhost as database ${name}, and would no longer see that database's existing keys, such as queue '${queue}'. Choose another name, or delete the queues of that database first`,
+      `vhost '${name}' was not created: a vhost with this name would replace Redis database ${name}, so Redis clients would no longer see the database's existing keys, such as queue '${queue}'. Choose another name, or first delete the queues in Redis database ${name}`,
     );
 }
 

@@ -39,7 +39,7 @@ export function backupRoutes(context: Context): Route[] {
       'backups/:backup',
       {
         about:
-          'Starts a [backup](../operations/backup.md). If the backup is already running, the nodes keep its snapshots for another `backup.idle.seconds`.',
+          'Starts a [backup](../operations/backup.md). For a running backup, the request resets the idle timeout (`backup.idle.seconds`) after which the nodes release its snapshots.',
         names,
         answers: { 200: BackupSource },
       },
@@ -75,7 +75,7 @@ export function backupRoutes(context: Context): Route[] {
       'POST',
       'backups/:backup/cuts',
       {
-        about: 'Creates a cut, which is a snapshot of all Raft groups at the same instant.',
+        about: 'Creates a point-in-time snapshot of all Raft groups (a cut) for a backup.',
         names,
         body: cutBody,
         answers: { 200: BackupCut },
@@ -112,7 +112,7 @@ export function backupRoutes(context: Context): Route[] {
       'backups/:backup/pages',
       {
         about:
-          "Returns one page of a Raft group's backup snapshot. `page` must be the next page or the page that was last returned. An empty page marks the end.",
+          "Returns one page of a Raft group's backup snapshot. Request the pages in order. Only the most recently returned page can be requested again. An empty page marks the end.",
         names,
         query: { ...part, page: f.digits(12) },
         ...answersBytes,
@@ -133,7 +133,7 @@ export function backupRoutes(context: Context): Route[] {
         answerHeaders: {
           ...answersBytes.answerHeaders,
           'warren-next': 'The offset at which the next request should start.',
-          'warren-lost': 'Indicates that no node has the records before `warren-next`.',
+          'warren-lost': 'Present if the requested records before the offset in `warren-next` no longer exist on any node.',
         },
       },
       async (request, { backup }) => {

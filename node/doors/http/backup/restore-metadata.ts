@@ -36,7 +36,7 @@ const describe = (kind: string, name: string, vhost: string | null): string =>
 export async function restoreMetadata(target: MetadataTarget, { run, rows }: MetadataBatch): Promise<string[]> {
   await target.restoring.begin();
   if (run !== undefined && runIn(target.metadata)?.began !== run)
-    throw new BrokerError('precondition-failed', 'another command has ended this restore or abandoned it');
+    throw new BrokerError('precondition-failed', 'another command has ended this restore by finishing or abandoning it');
   const restorer = new Restorer(target, run !== undefined);
   let running: Promise<void>[] = [];
   let hasStream = false;
@@ -151,7 +151,7 @@ class Restorer {
       if (code === ResultCode.inUse)
         throw new BrokerError(
           'unavailable',
-          `vhost '${row.name}' cannot be restored yet: a deleted vhost still uses the same internal ID. Try again after that vhost's queues have been removed`,
+          `vhost '${row.name}' cannot be restored yet: a deleted vhost still uses the same internal ID. Try again after the deleted vhost's queues have been removed`,
         );
     }
     await this.#set({ ...row, kind: 'setVhost' }, present);

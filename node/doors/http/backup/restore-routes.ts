@@ -54,7 +54,7 @@ const offsetsBody = f.exactObject({
 const groupBody = f.exactObject({ vhost: f.shortText, group: f.text });
 const ageBody = f.exactObject({
   vhost: f.shortText,
-  stream: f.about(f.shortText, "Any one of the topic's streams."),
+  stream: f.about(f.shortText, "The stream name of any partition of the topic. It identifies the topic to change."),
   milliseconds: f.about(f.wholeNumber(-1), 'The retention time in milliseconds. -1 means no limit.'),
 });
 
@@ -145,7 +145,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/steps',
       {
         about:
-          'Returns the restore progress of a queue or stream. For a stream, it first performs the restore step given in the body.',
+          'Returns the restore progress of a queue or stream. For a stream, the request first performs the restore step that its body specifies.',
         query: target,
         body: f.anyObject,
         answers: { 200: RestoreState },
@@ -230,7 +230,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/max-age',
       {
         about:
-          "Sets a topic's retention time, unless one of its streams already has a longer one. Requires no permissions in the topic's virtual host.",
+          "Sets a topic's retention time, unless one of its partitions already has a longer retention time. Requires no permissions in the topic's virtual host.",
         body: ageBody,
         answers: whenDone,
       },

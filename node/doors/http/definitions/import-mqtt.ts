@@ -63,7 +63,7 @@ export class MqttPlan {
     const warnings: string[] = [];
     if (this.#sparkplug.length > 0)
       warnings.push(
-        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. A second binding with that prefix was added for each of these bindings of amq.topic: ${named(this.#sparkplug)}`,
+        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. For each of these bindings of amq.topic, the import added a copy whose key has / in the version prefix, as in spBv1/0: ${named(this.#sparkplug)}`,
       );
     const bindings =
       this.#ambiguous.length > 0

@@ -97,7 +97,7 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       if (setting === undefined) continue;
       const advice = isForeign
         ? `The stream is a partition of topic '${name}' in the cluster, but not in the file: unbind the stream from the topic first`
-        : `The limit comes from the cluster and not from the file. Check the policies and the settings of topic '${name}', including defaults, then change the limit there or set it in the file`;
+        : `The limit comes from the cluster and not from the file. Set the limit in the file, or change it in the cluster: check the policies and the settings of topic '${name}', including defaults`;
       problems.push(
         `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}. This limit is lower than both the current limit and the limit in the file, so records could be deleted. ${advice}`,
       );

@@ -202,7 +202,7 @@ export class TopicPlan {
     const found = topics.find(vhost, name);
     // Without records a name has one set of settings, and the topic in partitions owns it.
     if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || file.hidesStream(vhost, name)))
-      return `stream '${name}' has the same name as a topic, so it cannot have its own settings until the upgrade is finished`;
+      return `stream '${name}' has the same name as a topic, so the stream cannot have its own settings until the upgrade is finished ("warren upgrade finish")`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
       partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),

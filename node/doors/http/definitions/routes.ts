@@ -14,7 +14,7 @@ const exportQuery = {
   ...secretsQuery,
   whole: f.about(
     f.queryFlag,
-    'If true, also exports non-durable exchanges, and exports MQTT session queues with their current expiry.',
+    'If true, also exports non-durable exchanges, and exports each MQTT session queue with its current `x-expires` value instead of the declared value.',
   ),
 };
 

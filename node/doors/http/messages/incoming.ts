@@ -26,7 +26,7 @@ const asHeaders = [
     'A deduplication key. A message that is sent again with the same key is stored only once.',
   ],
   [delayHeader, delayHeader, 'The delay before the message can be delivered, in milliseconds.'],
-  [groupHeader, groupHeader, 'The ordered group that the message belongs to.'],
+  [groupHeader, groupHeader, 'The key of the ordered group. Messages with the same key are delivered in order.'],
 ] as const;
 /** An HTTP header with all other properties, as JSON. */
 export const propertiesHeader = 'warren-properties';

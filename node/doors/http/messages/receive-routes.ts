@@ -42,7 +42,7 @@ const nackBody = f.object({
     f.about(f.seconds(0, leaseMillisecondsMax), 'The number of seconds before the messages can be delivered again.'),
   ),
   requeue: f.optional(f.about(f.boolean, 'If false, the messages are dead-lettered instead of requeued.'), true),
-  failed: f.optional(f.about(f.boolean, 'If false, the delivery is not counted as a failure.'), true),
+  failed: f.optional(f.about(f.boolean, 'If false, rejecting the messages does not count as a failed delivery attempt.'), true),
 });
 const settled = { 200: Settled, default: BatchProblem };
 
@@ -109,7 +109,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       async (request, { vhost, queue }) => {
         const { handles, delay_seconds: delay, requeue, failed } = await request.body();
         if (delay !== undefined && !(requeue && failed))
-          throw badRequest('delay_seconds cannot be used when the field requeue or the field failed is false');
+          throw badRequest('delay_seconds cannot be used when "requeue" or "failed" is set to false');
         const milliseconds = delay ?? 0;
         const settlement: LeaseSettlement = requeue ? (failed ? 'reject' : 'requeue') : 'discard';
         return settle(request, vhost, queue, handles, (client, lease) =>
@@ -166,7 +166,7 @@ async function receive(
     if (length <= propertiesBytesMax) return answer;
     // The message keeps its lease. Released, it would be first again, and stop every raw receiver of the queue.
     throw badRequest(
-      `the properties of the next message need a header of ${length} bytes, but the limit is ${propertiesBytesMax} (http.raw.properties.bytes.max). The message is requeued when its lease expires: receive it with the encoding auto or base64, or settle it with the handle '${first.handle}'`,
+      `the properties of the next message need a header of ${length} bytes, but the limit is ${propertiesBytesMax} (http.raw.properties.bytes.max). Wait until the lease expires and receive the message with the encoding auto or base64, or acknowledge or reject it with the handle '${first.handle}'`,
     );
   });
 }

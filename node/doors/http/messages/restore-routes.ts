@@ -36,13 +36,13 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
           series: f.optional(
             f.about(
               f.shortText,
-              'A name shared by batches whose messages are numbered consecutively. Warren uses this name and the sequence numbers to detect duplicates across batches.',
+              'The name of a series of batches whose messages have consecutive sequence numbers. Warren uses the series name and the sequence number to detect a message that was already stored by another batch.',
             ),
           ),
           first: f.optional(f.about(f.digits(15), 'The sequence number of the first message.'), 0),
           whole: f.about(
             f.queryFlag,
-            'If true, the request fails with 413 and stores nothing when a queue limit could reject part of the batch.',
+            'If true, the batch is never stored partially because of a queue limit. If the batch might not fit in the queue, the request fails with 413 and stores nothing.',
           ),
         },
         content: { 'application/octet-stream': null },
