@@ -265,6 +265,6 @@ function hintOf(error: BrokerError): string {
   if (error instanceof ConnectionLimitError)
     return 'pushes, shovels and federation links count as connections: raise the connection limit';
   if (error.code === 'records-lost')
-    return 'skip the lost records: pause delivery, then move the saved offset past them with `warren groups reset`';
+    return 'to skip the lost records, pause delivery and use `warren groups reset` to set the saved offset to the first record after the gap';
   return 'delivery resumes automatically once the cause is resolved';
 }

@@ -80,9 +80,9 @@ function isRefusedByLambda({ status, headers }: Answered): boolean {
 /** Null: the status is about the messages. */
 function outageHint(status: number): string | null {
   if (status >= 300 && status <= 399) return 'pushes do not follow redirects: use the final URL';
-  if ([401, 403, 407].includes(status)) return 'correct the keys or headers that the push uses to authenticate';
+  if ([401, 403, 407].includes(status)) return 'correct the credentials of the push (its keys or headers field)';
   if ([404, 405, 410].includes(status))
-    return 'correct the URL. If the HTTP endpoint meant to reject only this message, it must respond with 400 or 500 instead';
+    return 'correct the URL. Statuses 404, 405 and 410 mark the whole HTTP endpoint as down. To reject a single message, the endpoint must respond with 400 or 500';
   if (status === 429) return 'lower the rate or the concurrency of the push';
   // From 520 on: Cloudflare's words for a server that it cannot reach.
   const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);
@@ -101,7 +101,7 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   } catch {
     return 'the response is neither JSON nor empty';
   }
-  if (text.startsWith('"') && text.includes('itemIdentifier')) return 'batchItemFailures is encoded as JSON twice';
+  if (text.startsWith('"') && text.includes('itemIdentifier')) return 'batchItemFailures is encoded as JSON twice: the response must be a JSON object, not a string';
   // Lambda's emulator sets no header.
   if (
     typeof result.errorType === 'string' ||

@@ -67,7 +67,7 @@ export function loopErrorOf(course: Course, routingKey: string): Hindrance | nul
   if (course === 'unknown')
     return blocked(
       'change',
-      'Warren cannot check whether the next message would loop: other shovels would forward it to more queues than bridges.shovel.circle.queues.max allows',
+      'Warren cannot check whether the next message would loop: the check would have to examine more queues than bridges.shovel.circle.queues.max allows',
       'raise bridges.shovel.circle.queues.max, or pause one of the shovels that would forward the message',
     );
   return null;

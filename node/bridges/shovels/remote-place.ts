@@ -68,7 +68,7 @@ export class RemotePlace {
   get obstacle(): Obstacle | null {
     if (this.#expected === 0) return null;
     const hint =
-      'if the stream was recreated, add the shovel again under a different name to reset its saved offset. If retention emptied the stream, no action is needed';
+      'if the source stream was recreated, add the shovel again under a different name, so that it starts without a saved offset. If the stream is empty only because its records expired or exceeded the size limit, no action is needed';
     return {
       state: 'down',
       reason: `the source stream has no records at or after offset ${offsetIn(this.#expected)}`,
