@@ -127,5 +127,5 @@ const panels = ({ headline, figures, advice, activity }: Facts, { definition }: 
       )}</dl></div></div>`;
 
 export const runnerFacts = ({ node, skipped }: Pick<Push, 'node' | 'skipped'>) =>
-  html`<dt>Runs on</dt><dd>${node ? `${node} (the counters restart at 0 if another node takes over)` : dash}</dd>
+  html`<dt>Runs on</dt><dd>${node ? `${node} (the message counts on this page restart at 0 if another node takes over)` : dash}</dd>
     ${!!skipped && html`<dt>Records removed by retention before they were sent</dt><dd>${count(skipped)}</dd>`}`;

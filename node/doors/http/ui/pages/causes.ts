@@ -140,11 +140,11 @@ function unavailable({ members, online }: Queue): Diagnosis {
     gone.length === 0
       ? [
           "Unavailable: the queue's shard (Raft group) has no leader",
-          'Electing a leader takes a few seconds. Publishers are blocked until then.',
+          'Electing a leader takes a few seconds. Publishers are blocked until a leader is elected.',
         ]
       : [
           `Unavailable: ${unreachable(gone)}`,
-          `Start ${gone.join(' or ')}. Publishers are blocked until then. Confirmed messages remain on disk.`,
+          `Start ${gone.join(' or ')}. Publishers are blocked until the queue is available again. Confirmed messages remain on disk.`,
         ];
   return { headline, blocked: 'published', advice };
 }

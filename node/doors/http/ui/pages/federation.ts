@@ -39,7 +39,7 @@ const linkColumns = (showsVhost: boolean): readonly Column<FederationLink>[] => 
 ];
 
 const warning =
-  'All links to this upstream will be closed. Warren also deletes the queue that buffers messages for each federated exchange on the upstream broker. If a link is disconnected, its queue cannot be deleted and keeps growing.';
+  'All links to this upstream will be closed. Each federated exchange has a buffer queue on the upstream broker, and Warren also deletes these queues. If a link is currently disconnected, its buffer queue remains on the upstream broker and keeps growing.';
 const upstreamColumns: readonly Column<Parameter>[] = [
   { title: 'Upstream', kind: 'name', cell: ({ vhost, name }) => html`${visibleName(name)}<small>${vhost}</small>` },
   {

@@ -127,7 +127,7 @@ const recordColumns = [
 function replay(path: string, ids: readonly string[], replayed: (ids: readonly string[]) => void): void {
   ask({
     title: `Replay ${counted(ids.length, 'message')}?`,
-    text: 'The selected dead letters are sent back to their source queues, unless you enter another queue below. Other messages remain in this queue.',
+    text: 'The selected dead letters are sent back to their source queues, unless you enter another queue below. Unselected messages remain in this queue.',
     fields: [{ name: 'to', label: 'Destination queue', optional: true }],
     button: 'Replay messages',
     run: async ({ to }) => {

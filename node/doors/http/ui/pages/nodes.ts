@@ -46,11 +46,11 @@ function headlineOf(cluster: ClusterView): string {
 function adviceOf(cluster: ClusterView): string {
   const spare = Math.min(...cluster.placements.map((placement) => spareOf(cluster, placement)));
   if (spare < 0)
-    return 'Publishing is blocked for the queues stored in shards without a quorum. It resumes automatically when enough nodes are back up.';
+    return 'Publishing is blocked for the queues stored in shards without a quorum. Publishing resumes automatically when enough nodes are back up.';
   if (spare === 0)
     return cluster.nodes.length === 1
       ? 'The cluster has one node. If this node fails, all queues become unavailable.'
-      : 'If one more node fails, some queues will be unavailable until that node is back.';
+      : 'If one more node fails, some queues will be unavailable until a failed node is back.';
   return `All queues remain available if ${spare === 1 ? '1 node fails' : `up to ${spare} nodes fail`}.`;
 }
 
@@ -144,7 +144,7 @@ function replaceNode(name: string): void {
 }
 
 const singleCopies =
-  'Remove the node even if the cluster is then left with only one copy of each message. A single disk failure would then lose messages.';
+  'Remove the node even if only one copy of each message remains. With one copy, a single disk failure loses messages.';
 
 function removeNode({ node, name }: Member): void {
   ask({

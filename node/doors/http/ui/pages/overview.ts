@@ -98,7 +98,7 @@ function FirstSteps({ cluster }: { cluster: ClusterView | undefined | null }) {
 export function importDefinitions(): void {
   ask({
     title: 'Import definitions',
-    text: 'Existing queues, exchanges and bindings are not changed. Existing users and policies with the same name are replaced.',
+    text: 'Existing queues, exchanges and bindings are not changed. Users and policies in the file replace existing users and policies of the same name.',
     fields: [{ name: 'file', label: 'Definitions file (RabbitMQ export format)', type: 'file' }],
     button: 'Import definitions',
     run: async (_, { file }) => {

@@ -60,7 +60,7 @@ function PolicyTable({ kind, level }: { kind: Kind; level: number }) {
 function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Policy>, vhosts: readonly string[]): void {
   ask({
     title: known === null ? `Add ${noun}` : `Edit ${noun} ${known.name}`,
-    text: 'If several policies match a name, only the policy with the highest priority applies. Changes apply to existing queues immediately.',
+    text: 'If several policies match a queue or exchange, only the policy with the highest priority applies. Changes apply to existing queues immediately.',
     fields: [
       ...(known === null ? ([vhostField('/', vhosts), { name: 'name', label: 'Name' }] as const) : []),
       {

@@ -49,7 +49,7 @@ function fieldsOf({
       type: 'number',
       value: `${concurrency}`,
       optional: true,
-      help: 'The default is 10. A push from a stream sends one request at a time.',
+      help: 'The default is 10 concurrent requests. If the source is a stream, the push sends one request at a time.',
     },
     { name: 'more', label: 'Additional fields', type: 'area', value: rest, optional: true, help: moreHelp },
   ];

@@ -38,7 +38,7 @@ const adviceOf = (push: Push): string | null =>
     ? `The last ${count(push.failed_in_row)} delivery attempts failed: ${push.last_answer?.text}. Check the log of the HTTP endpoint.`
     : (obstacleOf(push) ??
       (push.definition.pending
-        ? 'No messages are sent until the endpoint confirms the subscription by visiting the SubscribeURL.'
+        ? 'No messages are sent until the endpoint confirms its SNS subscription by visiting the SubscribeURL.'
         : null));
 
 const columns = (showsVhost: boolean): readonly Column<Push>[] => [

@@ -117,7 +117,7 @@ function add(chosen: string, vhosts: readonly string[]): void {
   const uriOf = (vhost: string) => `amqp:///${encodeURIComponent(vhost)}`;
   ask({
     title: 'Add shovel',
-    text: 'The shovel runs with your permissions and declares any missing queues. For a stream, select the type "queue". An existing shovel with the same name will be replaced.',
+    text: 'The shovel runs with your permissions and declares any missing queues. If the source or destination is a stream, select "queue" as its type. An existing shovel with the same name will be replaced.',
     fields: [
       vhostField(chosen, vhosts),
       { name: 'name', label: 'Name' },

@@ -179,7 +179,7 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
 
 function Deletion({ path, stream: { name, messages, topic = name } }: { path: string; stream: Queue }) {
   const shown = visibleName(name);
-  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all consumers of the stream will stop.${topic === name ? '' : ` Kafka clients will no longer see the higher-numbered partitions of topic ${visibleName(topic)}.`}`;
+  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all consumers of the stream will stop.${topic === name ? '' : ` Kafka clients will no longer see the partitions of topic ${visibleName(topic)} that are numbered higher than this partition.`}`;
   const run = async () => {
     await remove(path);
     go(linkTo('topics'));

@@ -69,7 +69,7 @@ export function changeRetention(topic: Topic): void {
   const apply = async (after: Retention) => {
     await put(pathOf(topic), { settings: settingsFor(after, before), if: 'present' });
     const { retention }: Topic = await get(`${pathOf(topic)}?streams_count=0`);
-    const why = keepsLess(retention, after) ? ' A policy limits the retention to less than you requested.' : '';
+    const why = keepsLess(retention, after) ? ' The retention is lower than you requested, because a policy limits it.' : '';
     return `Retention of ${shown}: ${retentionText(retention)}.${why}`;
   };
   ask({
@@ -97,7 +97,7 @@ export function addPartitions(topic: Topic): void {
   const shown = visibleName(topic.name);
   ask({
     title: `Add partitions to ${shown}`,
-    text: `The topic has ${counted(topic.partitions, 'partition')}. Partitions cannot be removed later. After this change, a key may map to a different partition, so its new records may be read before its older records.`,
+    text: `The topic has ${counted(topic.partitions, 'partition')}. Partitions cannot be removed later. After this change, a key may map to a different partition, so consumers may read records with the same key out of order.`,
     fields: [
       { name: 'partitions', label: 'Total number of partitions', type: 'number', value: `${topic.partitions + 1}` },
     ],

@@ -62,7 +62,7 @@ export function TransactionsPage({ route: { query } }: { route: Route }) {
 function abort({ vhost, id, number }: Transaction): void {
   ask({
     title: `Abort the transaction of producer ${visibleName(id)}?`,
-    text: 'The records and offsets in this transaction will be discarded, and the producer will receive an error. Some producers, such as Flink, commit an open transaction after a restart instead of sending its records again. Aborting their transaction loses the records.',
+    text: 'The records and offsets in this transaction will be discarded, and the producer will receive an error. Some producers, such as Flink, commit an open transaction after a restart instead of sending its records again. If you abort the transaction of this kind of producer, its records are lost.',
     button: 'Abort transaction',
     isDanger: true,
     run: async () => {
