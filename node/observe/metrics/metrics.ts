@@ -44,7 +44,7 @@ export function renderMetrics(
   if (clients !== null)
     out.counter(
       'warren_broadcasts_dropped_total',
-      'Messages dropped because a subscriber was too slow and had no queue to buffer them, as with a clean MQTT session. Warren also disconnects the subscriber, unless the message was transient (QoS 0).',
+      'Messages dropped because a subscriber without a queue, such as an MQTT client with a clean session, read too slowly. Warren also disconnects the subscriber, unless the dropped message was transient (QoS 0).',
       [[{}, clients.tallies.broadcastsDropped]],
     );
   if (measures.statistics) {
@@ -154,7 +154,7 @@ function writePushes(out: Exposition, bridges: readonly BridgeStatus[]): void {
   );
   out.counter(
     'warren_push_failed_total',
-    'Failed delivery attempts of a push. Attempts made while the HTTP endpoint is down are not counted.',
+    'Failed attempts of a push to deliver messages to its HTTP endpoint. Excludes failures caused by an outage of the endpoint.',
     each('failed'),
   );
   out.counter(
@@ -307,12 +307,12 @@ function writeLog(out: Exposition, { status: { log }, writeTimes, confirmTimes, 
   );
   out.gauge(
     'warren_unapplied_bytes',
-    'Total size of the client requests that this node has received and the cluster has not applied yet.',
+    'Total size of the client requests received by this node that are still waiting to be replicated and applied.',
     [[{}, unapplied.bytes]],
   );
   out.gauge(
     'warren_unapplied_oldest_seconds',
-    'Age of the oldest client request that this node has received and the cluster has not applied yet.',
+    'Age of the oldest client request received by this node that is still waiting to be replicated and applied.',
     [[{}, unapplied.milliseconds / 1000]],
   );
 }
@@ -391,7 +391,7 @@ function writeQueues(out: Exposition, { queues }: ClusterPart): void {
   each('warren_messages_delayed', 'Delayed messages that are not yet due.', ({ delayed }) => delayed);
   each(
     'warren_messages_departing',
-    'Dead letters and moved messages that have not reached their target queue yet.',
+    'Messages in transit to another queue because they were dead-lettered or because a user or client moved them.',
     ({ departing }) => departing,
   );
   each('warren_messages_retained', 'Retained messages stored in the Raft group.', ({ lastValues }) => lastValues);
@@ -418,12 +418,12 @@ function writeStreams(out: Exposition, { streams }: ClusterPart): void {
 function writeBalances(out: Exposition, { balances }: ClusterPart): void {
   out.counter(
     'warren_messages_received_total',
-    'Messages that entered the queues or streams of the Raft group. A message is counted once for each queue that it enters.',
+    'Messages that entered the queues or streams of the Raft group. A message that is routed to three queues counts three times.',
     balances.map(({ group, received }) => [{ group }, received]),
   );
   out.gauge(
     'warren_messages_present',
-    'Messages that the queues or streams of the Raft group have received and not yet removed.',
+    'Messages currently in the queues or streams of the Raft group.',
     balances.map(({ group, present }) => [{ group }, present]),
   );
   out.counter(

@@ -68,7 +68,7 @@ const balanceFamilies: Readonly<Record<string, readonly Series<BalanceRow>[]>> =
     [
       'queue_messages_removed_total',
       'counter',
-      'Messages that left the queue, by reason. The series for a reason appears when the first message is removed for that reason.',
+      'Messages that left the queue, by reason. A reason is not reported while its count is 0.',
       (row) => row.removed ?? null,
     ],
   ],
@@ -91,7 +91,7 @@ const readerFamilies: Readonly<Record<string, readonly Series<StreamLag & { read
     [
       'stream_consumer_max_offset_lag',
       'gauge',
-      'Largest lag among the consumers of the stream on this node: the number of records that the slowest consumer has not acknowledged.',
+      'Number of records that the slowest consumer of the stream has not acknowledged. Covers only consumers connected to this node.',
       ({ behind }) => behind,
     ],
   ],

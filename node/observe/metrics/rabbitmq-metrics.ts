@@ -82,9 +82,9 @@ function writeNode(out: Exposition, uptimeSeconds: number, { resources }: NodeSt
     out.gauge(`rabbitmq_${name}`, help, value === undefined ? [] : [[{}, value]]);
   gauge('erlang_uptime_seconds', 'Time since the process started.', uptimeSeconds);
   gauge('process_resident_memory_bytes', 'Memory used by the process.', resources.mem_used);
-  gauge('resident_memory_limit_bytes', 'Memory that the process may use.', resources.mem_limit);
+  gauge('resident_memory_limit_bytes', 'Maximum memory available to the process.', resources.mem_limit);
   gauge('process_open_fds', 'Files and sockets that the process has open.', resources.fd_used);
-  gauge('process_max_fds', 'Files and sockets that the process may have open.', resources.fd_total);
+  gauge('process_max_fds', 'Maximum number of files and sockets that the process can open.', resources.fd_total);
   gauge('process_open_tcp_sockets', 'Client connections and listening sockets of this node.', resources.sockets_used);
   gauge(
     'process_max_tcp_sockets',
@@ -162,7 +162,7 @@ function writeChurn(out: Exposition, statistics: NodeStatistics): void {
   const counter = (name: string, help: string, value: number) =>
     out.counter(`rabbitmq_${name}_total`, help, [[{}, value]]);
   counter('connections_opened', 'Client connections that logged in.', sumOf('connection_created'));
-  counter('connections_closed', 'Client connections that were closed after their login.', sumOf('connection_closed'));
+  counter('connections_closed', 'Authenticated client connections that have closed.', sumOf('connection_closed'));
   counter('channels_opened', 'Channels that were opened.', sumOf('channel_created'));
   counter('channels_closed', 'Channels that were closed.', sumOf('channel_closed'));
   counter('queues_declared', 'Queue declarations, including declarations of existing queues.', sumOf('queue_declared'));

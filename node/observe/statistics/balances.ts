@@ -66,7 +66,7 @@ const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonl
   },
   rejected: {
     cause: 'rejected by a consumer or a shovel, or dropped at the delivery limit',
-    hint: 'to keep rejected messages, configure a dead-letter exchange with a queue bound to it. If a shovel rejected them, bind a queue to its destination exchange',
+    hint: 'to keep rejected messages, configure a dead-letter exchange with a queue bound to it. If a shovel rejected the messages as unroutable, bind a queue to the destination exchange of the shovel',
   },
   deleted_with_queue: {
     cause: 'deleted with the queue',
@@ -107,7 +107,7 @@ function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Meta
   if (reason === 'deleted_with_queue' && clientIdOf(name) !== null)
     return 'an MQTT session is deleted when it expires or when its client connects with a clean start. Connect without a clean start, or raise the session expiry';
   if (reason === 'dropped_at_limit' && metadata.effectiveArguments(uid)?.['x-overflow'] === 'reject-publish')
-    return 'raise the length limit or add consumers. If the dropped messages were dead letters, set the dead-letter strategy of their source queues to at-least-once. Dead letters then wait until this queue has space';
+    return 'raise the length limit or add consumers. If the dropped messages were dead letters, set the dead-letter strategy of their source queues to at-least-once, which makes dead letters wait until this queue has space';
   return lossTexts[reason]!.hint;
 }
 

@@ -78,7 +78,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
   const isUp = (number: number) => !down.some(({ node }) => node === number);
   const members = membersByNode(nodes);
   const nodesDown = [...members].filter(([, all]) => all.every(({ up }) => !up));
-  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, start a remaining node with the setting cluster.rescue to recover the data on that node`}`;
+  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, restart a surviving node with the setting cluster.rescue to recover the data that it stores`}`;
   const hasMajority = isFresh || down.length === 0;
   if (!hasMajority)
     found.push({
@@ -180,7 +180,7 @@ function surplusConditions({ clusterName, placements, replication }: ClusterStat
       object: { kind: 'cluster', name: clusterName },
       text: `Messages in ${shardCount(larger.length)} still have more copies than the replication factor of ${replication}`,
       cause:
-        'the replication factor was lowered. A shard removes its extra replicas only when the remaining replicas are reachable and have all the data',
+        'the replication factor was lowered. A shard removes its extra replicas only when the replicas that it will keep are reachable and have all the data',
       hint: 'keep all nodes running until the extra replicas have been removed. `warren cluster replication` shows the progress',
     },
   ];
@@ -217,7 +217,7 @@ export function toleranceConditions(status: ClusterStatus, failuresWanted: numbe
       object: { kind: 'cluster', name: clusterName },
       text: `The cluster tolerates the failure of ${survived} of its ${members} nodes, but could be configured to tolerate ${possible}`,
       cause: obstacles.map(({ name, value }) => `${name} is ${value}`).join(', and '),
-      hint: `${obstacles.map(({ remedy }) => remedy).join(', and ')}. To accept the current fault tolerance instead, set findings.failures.wanted to ${survived} on all nodes`,
+      hint: `${obstacles.map(({ remedy }) => remedy).join(', and ')}. If the current fault tolerance is enough, turn off this warning instead: set findings.failures.wanted to ${survived} on all nodes`,
     },
   ];
 }
@@ -312,7 +312,7 @@ function rescueConditions({ name, groups, placements }: ClusterStatus): Conditio
       kind: 'node-rescue',
       object: { kind: 'node', name },
       text: `Node ${name} is running alone in rescue mode: its data is not replicated`,
-      cause: `the node was started with cluster.rescue${missing === 0 ? '' : `. It has no replica of ${shardCount(missing)}`}`,
+      cause: `the node was started with cluster.rescue${missing === 0 ? '' : `. The node has no replica of ${shardCount(missing)}`}`,
       hint: 'copy the data to a new cluster with `warren backup` and `warren restore`',
     },
   ];

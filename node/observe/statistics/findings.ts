@@ -81,7 +81,7 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
       object,
       since,
       text: `Queue ${name} is stalled: its consumers are not acknowledging messages`,
-      cause: `the prefetch limit is reached, with ${count(unacknowledged, 'unacked message')} on ${count(consumers, 'consumer')}. The queue has ${count(ready, 'ready message')}`,
+      cause: `the prefetch limit is reached, with ${count(unacknowledged, 'unacked message')} held by ${count(consumers, 'consumer')}. The queue has ${count(ready, 'ready message')}`,
       hint: 'find out why the consumers are stuck. Closing their connections requeues the unacked messages',
     };
   return {

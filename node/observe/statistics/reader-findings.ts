@@ -33,6 +33,6 @@ export const findingOfReaders = ({ vhost, name }: QueueRecord, readers: number):
   kind: 'named-readers-near-limit',
   object: { kind: 'queue', name, vhost },
   text: `Stream ${name} has ${readers} named readers (consumers with a saved offset) and will reject new named readers once it reaches the limit of ${streamBounds.placesMax}`,
-  cause: 'the stream keeps the offset of every named reader, push and shovel until that reader is deleted',
+  cause: 'every saved offset counts toward the limit until its named reader, push or shovel is deleted',
   hint: 'list the readers with "warren streams show", and delete unused readers with "warren groups delete NAME --protocol amqp"',
 });

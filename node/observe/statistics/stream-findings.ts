@@ -31,7 +31,7 @@ export function findingOfProducers(stream: QueueRecord | undefined): Condition |
     object: { kind: 'queue', name, vhost },
     text: `New idempotent Kafka producers are blocked: stream ${name} cannot track any more producers`,
     cause:
-      'too many producers have written to this stream in the last 15 minutes, and the spare capacity that the stream shares with other streams is also used up',
+      'too many producers have written to this stream in the last 15 minutes, and the shared pool for tracking additional producers is also full',
     hint: 'reuse producers instead of creating a producer for each record, or set enable.idempotence=false in the clients',
   };
 }
@@ -71,7 +71,7 @@ export function findingsOfGaps(
         object,
         text: `Node ${self} is missing the records at offsets ${listOf(missing)} of stream ${name}`,
         cause: `the records may exist on ${others.join(', ')}, but this node cannot fetch them at the moment`,
-        hint: `start ${others.join(', ')}. If the disk of a node is permanently lost, replace that node. Consumers are then notified of any lost records`,
+        hint: `start ${others.join(', ')}. If the disk of a node is permanently lost, replace that node. After the replacement, consumers are notified of any lost records`,
       });
     }
   }

@@ -84,7 +84,7 @@ function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
       : `the stream for this partition was deleted or never created. The next existing stream is ${partitions[missing]!.stream.name}`,
     hint: isUnbound
       ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
-      : `set the partition count of the topic to ${last + 1} to create the missing partitions as empty partitions. Alternatively, delete the topic`,
+      : `set the partition count of the topic to ${last + 1} to create the missing partitions, which will be empty. Alternatively, delete the topic`,
   };
 }
 
@@ -95,7 +95,7 @@ const driftOf = (topic: TopicState): Condition => ({
   text: `Topic ${topic.name} may remove records earlier than its retention settings specify`,
   cause:
     'each partition is stored in a stream, and release 0.2 allowed these streams to have different retention limits than the topic. The upgrade from that release is not finished',
-  hint: 'set the retention of the topic with "warren topics change", even if the value stays the same. Alternatively, finish the upgrade, which compares the topic settings with the stream limits and applies the longer retention',
+  hint: 'set the retention of the topic with "warren topics change", even to its current value. Alternatively, finish the upgrade: Warren will use either the retention of the topic or the retention of its streams, whichever is longer',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
