@@ -75,7 +75,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.otherData]:
     'the node joined the cluster with a different data directory: a node that has lost its data must join as a new node, with a new name',
   [MemberRefusal.newerProcess]:
-    'the cluster no longer accepts requests from this run of the node: either the node was started again, or it was declared unreachable',
+    'the cluster no longer accepts requests from this node process: the node has restarted, or was declared unreachable',
   [MemberRefusal.nameTaken]: 'the name is used by a current or former node of the cluster: choose a new name',
   [MemberRefusal.addressTaken]: 'another node in the cluster has this address: remove or replace that node first',
   [MemberRefusal.numbersUsedUp]:
@@ -85,7 +85,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.tooFewUp]:
     'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Start the nodes that are down first',
   [MemberRefusal.shardDown]:
-    'a shard (Raft group) on this node has no quorum, so the shard cannot be moved to other nodes. Nothing was changed. Start the other nodes of that shard first',
+    'a shard (Raft group) on this node has no quorum, so the shard cannot be moved to other nodes. Nothing was changed. Start the nodes that store the other replicas of the shard first',
   [MemberRefusal.oneAtATime]:
     'another node is leaving, and removing both would leave the Raft groups with fewer replicas: wait until the other node has left',
   [MemberRefusal.notLeaving]: 'the node is not being removed from the cluster',
@@ -102,7 +102,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.notEmpty]: 'the Raft group still contains queues',
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
   [MemberRefusal.noFirstProcess]:
-    'this node runs several processes (node.processes), and the others cannot join the cluster while its first process is not an active member',
+    'this node runs several processes (node.processes), and the additional processes can join the cluster only while the first process is an active member',
   [MemberRefusal.tooManyProcesses]:
     "the node cannot add more processes (node.processes), because the cluster's remaining node numbers (internal IDs) are reserved for new nodes: the node continues with its current processes",
   [MemberRefusal.badReplication]:
@@ -130,8 +130,8 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.settingsTooLarge]: `the settings of a topic are limited to ${topicBounds.settingsBytes} bytes in total: remove some`,
   [Refusal.argumentsTooLarge]: `the arguments of all new partitions are limited to ${topicBounds.argumentsBytes} bytes in total: use fewer arguments or partitions`,
   [Refusal.otherSettings]:
-    'the stream cannot become a partition of the topic, because their settings differ: give both the same settings first',
-  [Refusal.topicHasRecord]: 'the cluster upgrade has just finished: try again',
+    'the stream cannot become a partition of the topic, because their settings differ: give the stream and the topic the same settings first',
+  [Refusal.topicHasRecord]: 'the request was not applied, because a cluster upgrade finished at the same time: try again',
   [Refusal.settingsChanged]: 'other clients are changing the same setting: try again',
   [Refusal.tooLarge]: 'the change is too large to be replicated: make it smaller',
 };
