@@ -108,7 +108,7 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   const expires = (row: QueueRow) => filled.has(row.uid) && 'x-expires' in (row.configured ?? row.arguments);
   const expiring = rowsOf(choice.early, 'queue').filter(expires).length;
   if (expiring > 0)
-    job.reporter.note(`restored queues that will expire with their messages unless clients use them soon: ${expiring}`);
+    job.reporter.note(`restored queues with x-expires will be deleted with their messages unless clients use the queues soon. Queues affected: ${expiring}`);
   return false;
 }
 
@@ -174,7 +174,7 @@ async function withoutOwnUser({ target, reporter }: RestoreJob, rows: readonly M
     reporter.note(`user '${user}' keeps its current password and tags in this cluster`);
   else
     reporter.note(
-      `user '${user}' is not in the backup and is kept: delete the user if it had been deleted from the old cluster`,
+      `user '${user}' is not in the backup, but remains in this cluster: if you deleted the user in the old cluster, delete the user here too`,
     );
   return rows.map((row) =>
     row.kind === 'user' && row.name === user ? { kind: 'user', name: user, accessKeys: row.accessKeys } : row,

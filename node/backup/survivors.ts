@@ -34,7 +34,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   for (const { name, cluster } of all) {
     if (cluster.rescued_logs === null)
       throw new BackupProblem(
-        `${name} is not running with cluster.rescue: to back up a working cluster, specify only one address`,
+        `${name} is not running with cluster.rescue, which a backup from several addresses requires: to back up a working cluster, specify only one address`,
       );
     if (cluster.cluster_id !== first.cluster.cluster_id)
       throw new BackupProblem(
@@ -182,7 +182,7 @@ class JoinedSource implements Source {
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
         doubts.push(
-          `no node has the offset of ${describe(row.component, row)}: if its source is a stream on the remote broker, set its x-stream-offset before you resume it`,
+          `no node has the offset of ${describe(row.component, row)}: if the source is a stream on the remote broker, set x-stream-offset before you resume the ${row.component}`,
         );
     for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);

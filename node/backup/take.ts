@@ -86,7 +86,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   if (isShared && (await store.get(manifestName(base.id!))) === null) {
     await store.delete(manifestName(id));
     throw new BackupProblem(
-      `backup ${base.id}, which shares records with the new backup, was removed during the backup: run the command again`,
+      `the new backup reuses records from backup ${base.id}, which was removed during the backup: run the command again`,
     );
   }
   return { manifest, missing };
@@ -168,7 +168,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
   for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
     missing.push(
-      `only backup ${base.id} contains ${describeQueue(row)}: restore it from that backup, unless it was deleted on purpose`,
+      `only backup ${base.id} contains ${describeQueue(row)}: restore it from backup ${base.id}, unless it was deleted on purpose`,
     );
   for (const row of queueRows)
     if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not finished`);
@@ -232,7 +232,7 @@ async function copyStreams(
     const savedEnd = earlier.at(-1)?.end ?? 0;
     if (isOfRescue && savedEnd > next)
       missing.push(
-        `the surviving copy of ${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: that backup has newer records, so restore the stream from that backup`,
+        `the surviving copy of ${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: to get the newer records, restore the stream from backup ${base.id}`,
       );
     streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };

@@ -30,7 +30,7 @@ const batchRowsMax = 500;
 const batchCharactersMax = 256 * 1024;
 
 export const runIsOver = () =>
-  new BackupProblem('another command has ended this restore by finishing or abandoning it');
+  new BackupProblem('another command has ended this restore: the restore was either completed or abandoned');
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
