@@ -49,7 +49,7 @@ export async function sealAnew(
   if (lost.length > 0)
     log.warn(
       { users: lost.slice(0, 20) },
-      'some access keys do not work, because they are encrypted with a different cluster secret: set cluster.secret.previous to that secret',
+      'some access keys do not work, because they are encrypted with a different cluster secret: set cluster.secret.previous to the secret that encrypted the keys',
     );
 }
 

@@ -79,7 +79,7 @@ const activeMqForms: readonly (readonly [types: string, form: RegExp, problem: s
     true,
   ],
   ['queue', /(^|\.)[*>#](\.|$)/, 'contains a wildcard, which only topics support: specify each queue separately', true],
-  ['topic', /(^|\.)>\./, "has the wildcard '>' before its last word: put it last, or use '*' or '#'", true],
+  ['topic', /(^|\.)>\./, "has the wildcard '>' before its last word: put '>' at the end, or use '*' or '#'", true],
   [
     'queue topic',
     /^(ActiveMQ\.Advisory\.|activemq\.notifications$)/,

@@ -90,7 +90,7 @@ export function consumeRefusal(
     return new BrokerError('precondition-failed', text);
   }
   if (code === ResultCode.inUse) {
-    const text = `the Raft group that stores ${what} has reached its size limit for selectors (${options.selectingBytesMax} bytes per vhost, and twice as much for all vhosts together): close consumers with long selectors, or raise selector.shard.bytes.max`;
+    const text = `the Raft group that stores ${what} has reached its size limit for selectors (${options.selectingBytesMax} bytes per vhost, ${2 * options.selectingBytesMax} bytes in total): close consumers with long selectors, or raise selector.shard.bytes.max`;
     return new BrokerError('precondition-failed', text);
   }
   if (code !== ResultCode.refused) return unavailable(queue);

@@ -80,7 +80,7 @@ export async function commitTransaction(
     if (inspected !== undefined && !fitsOneWrite(placed))
       throw new BrokerError(
         'precondition-failed',
-        `the transaction is large and needs several writes, so its DEL could remove entries that other clients add to '${inspected}' after the transaction has read that stream: put DEL first, or make the transaction smaller`,
+        `the transaction reads and then deletes stream '${inspected}', but is so large that it needs several writes. DEL could remove entries that other clients add between the writes: put DEL first, or make the transaction smaller`,
       );
     const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
     if (outcome === 'outdated' && clock.now() < deadline) {

@@ -105,7 +105,7 @@ function isShared(session: SessionContext, name: string): boolean {
 const sharedError = (name: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `'${name}' was not deleted, because another protocol has just begun to use it. Send the command again for the remaining keys`,
+    `'${name}' was not deleted, because a client of another protocol has just begun to use the key. To delete the remaining keys, send the command again`,
   );
 
 const streamTimeoutError = (name: string): BrokerError =>

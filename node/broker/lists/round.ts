@@ -265,7 +265,7 @@ const unfit =
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}' was filled through other protocols, so its oldest element could be on the left or the right. The first Redis pop or push decides the side. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+    `the list '${key}' was filled through other protocols, so its oldest element could be on the left or the right until the first Redis pop or push sets the order. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
   );
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
@@ -275,7 +275,7 @@ const trimsBack = (key: string): BrokerError =>
 const reversed = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}' is filled through other protocols, and its order has been reversed since a client read it: its oldest element is now on the right. Nothing was removed. Read the list again. If you do want to remove the newest elements, repeat the command`,
+    `the list '${key}' is filled through other protocols, and its order was reversed after a client read the list: the oldest element is now on the right. Nothing was removed. Read the list again. If you do want to remove the newest elements, repeat the command`,
   );
 const tooMuch =
   'the request would take too long, so nothing was changed: use fewer searches of long lists in one transaction. If the list has a million requeued or high-priority messages, consume them over AMQP first';

@@ -177,7 +177,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
       if (key[0] === ChannelKind.pattern && channels.countOf(key) === 0) weight += globWeight(key);
     if (weight <= patternsMax) return null;
     return beyond(
-      `${patternsMax} patterns, or fewer if the patterns contain [ or more than one * (redis.patterns.max)`,
+      `${patternsMax} patterns, or fewer if the patterns contain '[' or more than one '*' (redis.patterns.max)`,
     );
   }
 

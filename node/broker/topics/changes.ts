@@ -121,11 +121,11 @@ export function changeTopic(
 
 /** Only changes by parts (`by-parts.ts`) meet this. */
 const leftPart =
-  'an exchange or stream that the topic needs already exists with different arguments, perhaps from an earlier attempt: choose another topic name, or delete that exchange or stream if nobody needs the records';
+  'an exchange or stream that the topic needs already exists with different arguments, perhaps from an earlier attempt: choose another topic name, or delete the existing exchange or stream if its data is not needed';
 
 const reasonOf = (refusal: number): string =>
   refusal === Refusal.tooManyParameters
-    ? `the virtual host has reached its limit of ${tenantLimits.parameters} parameters. Each topic with settings counts as a parameter until the upgrade is finished: run "warren upgrade finish"`
+    ? `the virtual host has reached its limit of ${tenantLimits.parameters} parameters. During a cluster upgrade, each topic with settings counts as a parameter: run "warren upgrade finish"`
     : refusalText(refusal);
 
 /** Returns the reply that also makes an entry in the audit log. */

@@ -21,7 +21,7 @@ const listConflict = 'is in use as a Redis list, which has no message groups: us
 /** Returns why a queue with these arguments cannot have groups, and the alternative; null if it can. */
 function conflictOf(table: Arguments): string | null {
   if (Number(table['x-max-priority']) > 0)
-    return "has 'x-max-priority', which excludes message groups: to get priorities and groups, use a queue with 'x-queue-type: jms' and without 'x-max-priority'";
+    return "has 'x-max-priority', which cannot be combined with message groups: to get both, use a queue with 'x-queue-type: jms' and without 'x-max-priority'";
   if (notesArgument in table) return 'is a standard SQS queue, which has no message groups: use a FIFO queue';
   return table[listArgument] === true ? listConflict : null;
 }

@@ -105,7 +105,7 @@ export function redriveRefusal(
   const may = (right: 'read' | 'write', { vhost, name }: QueueName) =>
     new Rights(() => metadata.access, principal, vhost).has(right, 'queue', name);
   if (may('read', source) && may('write', target)) return null;
-  const needs = `read access to that queue, and write access to its dead-letter queue '${target.name}'`;
+  const needs = `read access to queue '${source.name}', and write access to its dead-letter queue '${target.name}'`;
   return new BrokerError(
     'access-refused',
     `to set the redrive policy of queue '${source.name}', user '${principal.user}' needs ${needs}`,

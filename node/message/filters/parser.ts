@@ -48,7 +48,7 @@ export interface Dialect<V> {
 
 const units = {
   operators: 'arithmetic operators; use fewer',
-  fields: 'field references; combine comparisons with IN',
+  fields: 'field references; use IN to compare one field with several values',
   pairs: 'comparisons of two properties with = or <>; use fewer',
   searches:
     "searches in LIKE patterns; use fewer or shorter patterns (every 32 bytes between a pattern's first and last % count as one search)",
@@ -56,7 +56,7 @@ const units = {
 
 /** The problem of an operand that does not have this type. A field may have any type. */
 const typeProblems = {
-  condition: 'expected a condition; compare this value with another',
+  condition: 'expected a condition; use this value in a comparison',
   number: 'expected a number or a property; strings and conditions can only be compared with = and <>',
   field: 'expected only a property before IN',
 } as const;
