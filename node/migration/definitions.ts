@@ -137,7 +137,7 @@ function notesOfBridge(bridge: Item): Note[] {
   if (isCounting(bridge))
     add(
       'deletes itself after a number of messages, so its copy in Warren is paused',
-      'Let the original finish in the old broker, then delete the copy in Warren.',
+      'Let the shovel finish in the old broker, then delete the paused copy in Warren.',
     );
   else if (isRemote(bridge))
     add(
@@ -147,12 +147,12 @@ function notesOfBridge(bridge: Item): Note[] {
   else
     add(
       'runs in both brokers after the import',
-      'Delete the original in the old broker when the publishers have moved to Warren and its source is empty.',
+      'When the publishers have moved to Warren and the source in the old broker is empty, delete the original in the old broker.',
     );
   if (isShovel(bridge) && !value['dest-queue'] && !value['dest-unroutable'])
     add(
-      'stops at an unroutable message in Warren',
-      'To drop such messages as RabbitMQ does, set dest-unroutable to drop.',
+      'stops forwarding in Warren when a message is unroutable',
+      'To drop unroutable messages as RabbitMQ does, set dest-unroutable to drop.',
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
     add(
@@ -177,7 +177,7 @@ export function whyPaused(bridge: Item): string | null {
   if (Object(value).paused === true) return null;
   if (isCounting(bridge)) return `${what}, because its src-delete-after count would restart from zero`;
   return isRemote(bridge)
-    ? `${what}, because it connects to another broker: resume it only if the old cluster no longer runs it`
+    ? `${what}, because it connects to another broker: resume the ${component} only if it no longer runs in the old cluster`
     : null;
 }
 
