@@ -86,7 +86,7 @@ export class Copies {
     if (count > limits.backup.cutsMax)
       throw new BackupError(
         'unavailable',
-        `running backups would need ${count} copies of Raft groups on this node, which exceeds backup.cuts.max: wait for other backups to finish, or raise the setting`,
+        `running backups would need ${count} point-in-time copies of Raft groups on this node, which exceeds backup.cuts.max: wait for other backups to finish, or raise the setting`,
       );
     const kept: Kept = {
       backup,
@@ -181,7 +181,7 @@ export class Copies {
       )
         release(
           kept,
-          'the backup was stopped, because the disk is nearly full and a running backup prevents files from being deleted: free some space, or stop the publishers',
+          'the backup was stopped, because the disk is nearly full. A running backup prevents old files from being deleted: free some space or stop the publishers, and start a new backup',
         );
     }
   }

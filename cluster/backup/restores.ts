@@ -78,7 +78,7 @@ export class RestoreService implements Restores {
     if (begun < after)
       throw new BackupError(
         'invalid',
-        'previously restored messages are missing: the queue or stream may have been deleted during the restore',
+        'messages that this restore has already written are missing: the queue or stream may have been deleted during the restore',
       );
     let [position, count] = [after, 0];
     const isOfStream = isStream(metadata, group);

@@ -58,7 +58,7 @@ export class VersionRaiser {
     } else if (isKnown) {
       report(
         'info',
-        'all nodes support new features; enabling them, after which a rollback to an earlier release is not possible',
+        'all nodes support new features; enabling them. Once the features are enabled, a rollback to an earlier release is not possible',
         { version },
       );
       this.#ask({ kind: 'raiseVersion', version });
@@ -102,7 +102,7 @@ export class VersionRaiser {
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
       report(
         'warn',
-        'the rollback period set by "warren upgrade hold" cannot expire, because there are too many global parameters to store its start time: delete a global parameter, or run "warren upgrade finish"',
+        'the rollback period set by "warren upgrade hold" cannot expire, because its start time must be stored as a global parameter, and the limit on global parameters has been reached: delete a global parameter, or run "warren upgrade finish"',
         {},
       );
     });

@@ -325,10 +325,10 @@ export class Door {
     const { isUp, leave, report } = this.#context;
     if (state !== 'leaving') {
       if (isUp(node))
-        return `${name} is still running with different data: waiting for that broker process to exit before a new one joins under its name`;
+        return `${name} is still running with different data: a new, empty broker process can join under the same name only after the old process exits`;
       const problem = await leave(node);
       if (problem !== null)
-        return `the data of ${name} is lost, and this broker process must leave the cluster before it rejoins, but cannot leave yet: ${problem}`;
+        return `the data of ${name} is lost, so this broker process must leave the cluster and rejoin. The process cannot leave yet: ${problem}`;
       report(
         'warn',
         "one of a node's broker processes has lost its data; the process will leave the cluster and rejoin empty",

@@ -136,7 +136,7 @@ export class Neighbours {
   check(node: number, name: string, uuid: string): string | null {
     const member = this.#context.metadata.member(node);
     if (member === undefined || member.uuid === '' || member.uuid === uuid) return null;
-    return `node ${name} is registered with a different UUID: its data directory was replaced`;
+    return `node ${name} is registered with a different UUID than the one it now reports: its data directory was replaced`;
   }
 
   /** The addresses of all other nodes of the cluster, ascending. */

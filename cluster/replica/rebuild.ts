@@ -129,7 +129,7 @@ export class Rebuilds {
     const { node, isCurrent, replicas, leaderOf, statusOf } = this.#context;
     if (id !== metadataGroup) {
       if (!isCurrent())
-        return `the metadata on this node is behind, so the node does not know which nodes have replicas of group ${id}`;
+        return `the metadata on this node is out of date, so the node does not know which nodes have replicas of group ${id}`;
       return replicas(id).filter((other) => other !== node);
     }
     const leader = leaderOf(id);
@@ -137,7 +137,7 @@ export class Rebuilds {
     for (const other of others)
       for (const member of statusOf(other)?.members ?? []) if (member !== node) others.add(member);
     const isTold = (statusOf(leader)?.members.length ?? 0) > 0;
-    return isTold ? [...others] : `node ${leader} has not yet reported which nodes have metadata replicas`;
+    return isTold ? [...others] : `node ${leader} has not yet reported which nodes have replicas of the cluster metadata`;
   }
 
   #problemWith(id: number, others: readonly number[]): string | null {
