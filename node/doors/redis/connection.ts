@@ -174,7 +174,7 @@ export class RedisConnection
       if (error !== null) this.writer.error(error);
       if (this.#alone === 'running') this.#alone = null;
       if (this.login.pubSub === null && this.subscriptions?.size)
-        this.#refuse('ERR the subscriptions were canceled because the login changed');
+        this.#refuse('ERR the subscriptions were canceled because the connection logged in again or was reset');
       this.#submit();
       this.#proceed();
     };

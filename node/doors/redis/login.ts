@@ -151,7 +151,7 @@ export class Login implements ClientLogin {
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `database ${database} maps to vhost '${vhost}', but switching to that vhost would hide the database's existing keys in vhost '${home}', such as queue '${hidden}'. Delete either vhost '${vhost}' or those keys`,
+        `database ${database} maps to vhost '${vhost}', but already has keys in vhost '${home}', such as queue '${hidden}'. Switching vhosts would hide these keys. Delete either vhost '${vhost}' or the keys`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

@@ -44,7 +44,7 @@ export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InData
     );
   if (key.includes('@') && suffixOfQueue(key) !== '')
     throw new Unsupported(
-      `ERR invalid key '${textOf(word)}': the suffix '${suffixOfQueue(key)}' is reserved, because Warren uses it to mark the database of a key. Choose the database with SELECT, and omit the suffix`,
+      `ERR invalid key '${textOf(word)}': the suffix '${suffixOfQueue(key)}' is reserved, because Warren uses it to record which database a key belongs to. Choose the database with SELECT, and omit the suffix`,
     );
   return key + keySuffix;
 }

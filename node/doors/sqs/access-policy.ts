@@ -29,7 +29,7 @@ const denials = new WeakMap<Attributes, readonly Denial[]>();
 /** Returns why Warren cannot enforce a policy, or null. */
 export function policyProblem(policy: string | undefined): string | null {
   if (denialsIn(policy).every(requiresTls)) return null;
-  return 'Warren enforces a Deny statement only if it has the Principal "*" and the single Condition {"Bool":{"aws:SecureTransport":"false"}}. Remove the statement, and restrict access with the permissions of Warren users';
+  return 'Warren enforces a Deny statement only if it has the Principal "*" and the single Condition {"Bool":{"aws:SecureTransport":"false"}}. Remove any other Deny statement, and restrict access with the permissions of Warren users';
 }
 
 /** Throws if the policy of the queue or topic `name` denies the operation. */
@@ -55,7 +55,7 @@ export function checkPolicy(
     'access-refused',
     denial.exemptsTls
       ? `The policy of '${name}' denies ${operation} without TLS. Connect to http.tls.port, or through a TLS proxy that is listed in proxies.http.`
-      : `The policy of '${name}' denies ${operation}. Warren cannot evaluate the principals and conditions of that Deny statement, so the statement applies to every caller. An administrator can remove the statement from the Policy attribute, and restrict access with user permissions instead.`,
+      : `The policy of '${name}' denies ${operation}. Warren cannot evaluate the principals and conditions of the matching Deny statement, so the statement applies to every caller. An administrator can remove the statement from the Policy attribute, and restrict access with user permissions instead.`,
   );
 }
 

@@ -129,11 +129,11 @@ async function receiveAgain(
   const refuse = (reason: string) =>
     invalid(`Value for parameter ReceiveRequestAttemptId is invalid. Reason: ${reason}.`);
   if (earlier.count !== count || earlier.leaseMilliseconds !== leaseMilliseconds)
-    throw refuse('The first request with this id had different parameters');
+    throw refuse('An earlier request used the same id with different parameters');
   const renewed = await Promise.all(
     earlier.handles.map((handle) => client.renewLease({ queue: record.name, handle }, leaseMilliseconds)),
   );
-  if (renewed.includes('gone')) throw refuse('A message returned by the first request with this id has been deleted');
+  if (renewed.includes('gone')) throw refuse('A message returned by an earlier request with the same id has been deleted');
   const messages = renewed.filter((each) => typeof each === 'object');
   if (messages.length === renewed.length) return messages;
   attempts.forget(key);

@@ -169,7 +169,7 @@ export class Subscriptions {
       throw invalid(
         'destination',
         headers.get('destination')!,
-        'this destination is not a topic, so a subscription name does not make the subscription durable: add durable:true',
+        'this destination is not a topic, so a subscription name alone does not make the subscription durable: add the header durable:true',
       );
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
@@ -194,7 +194,7 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
       const text =
-        'the connection has too many subscriptions with overlapping topics (stomp.overlap.max). Above that limit, Warren creates a queue for each subscription, but the user does not have permission to declare that queue';
+        'the connection has too many subscriptions with overlapping topics (stomp.overlap.max). Each additional subscription needs its own queue, but the user does not have permission to declare that queue';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -262,7 +262,7 @@ export class Subscriptions {
       .map(({ arguments: given }) => given[SelectiveArgument.selector]);
     // Concurrent creation or an import can leave two selectors. The subscription then receives the matches of both.
     if (stored.length === 0 || stored.includes(selector)) return;
-    const text = `the durable subscription in queue '${name}' has a different selector: choose another id, or delete that queue first`;
+    const text = `the durable subscription in queue '${name}' has a different selector than this SUBSCRIBE: choose another id, or delete that queue first`;
     throw new BrokerError('resource-locked', text);
   }
 
@@ -272,7 +272,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has a different topic or selector. To change the subscription, reconnect: a connection cannot change subscriptions after it has waited for another client to release a subscription name`;
+      const text = `the subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. To change the subscription, reconnect. This connection had to wait for another client to release a subscription name, so it can no longer change subscriptions`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));

@@ -261,7 +261,7 @@ export class WebSocketConnection implements Connection, Sender {
 
   fail(): void {
     const reason =
-      'a large message arrived too slowly while other messages were waiting (websocket.assembly.bytes.max)';
+      'a large message arrived too slowly while other messages were waiting for memory (websocket.assembly.bytes.max)';
     this.#refuse(CloseCode.tryAgainLater, reason);
   }
 

@@ -132,7 +132,7 @@ class Upgrades implements HttpUpgrades {
     if (protocol === 'ws/stomp') {
       if (name !== 'stomp') return [404, 'not-found', 'this port serves only STOMP: use websocket.port'];
     } else if (!this.#settings[key].includes(name))
-      return [404, 'not-found', `this port does not serve ${name} over WebSocket: add it to ${key}`];
+      return [404, 'not-found', `this port does not serve ${name} over WebSocket: add ${name} to ${key}`];
     if (socket instanceof TLSSocket && !socket.authorized) {
       if (socket.getPeerX509Certificate() !== undefined)
         return [403, 'access-refused', `the client certificate was rejected: ${socket.authorizationError}`];

@@ -453,7 +453,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     if (this.#broker!.isStoppedByAlarm)
       return this.fail(
         limitExceeded(
-          'the client closed the connection while a disk alarm was blocking its messages, so the blocked messages were dropped',
+          'the client closed the connection while a disk alarm was blocking publishers, so the messages that were still waiting to be published were dropped',
         ),
       );
     this.#owesClose = true;

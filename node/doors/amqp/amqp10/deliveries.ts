@@ -76,7 +76,7 @@ export class Deliveries {
   /** Returns the unsettled deliveries of a cancelled consumer. `isForced`: as in `Role.leave`. */
   returnAll(consumer: number, tags: readonly number[], isForced: boolean): void {
     if (isForced && tags.length > 0)
-      this.#transactions.doom('nothing was committed: a link was detached with unsettled messages');
+      this.#transactions.doom('nothing was committed: a consumer link was detached while it had unsettled messages');
     this.#overdue?.leave(consumer);
     this.#take(tags, 'requeue', this.#runs);
     this.flush();

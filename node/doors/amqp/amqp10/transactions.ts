@@ -98,7 +98,7 @@ export class Transactions implements Participant {
     const { transactionValuesMax: max } = connection.options;
     if (connection.transactedValues + values > max)
       throw limitExceeded(
-        `the messages in the connection's open transactions would exceed the limit of ${max} keys and values in their properties and annotations (amqp.transaction.values.max): commit more often`,
+        `the message properties and annotations in the connection's open transactions would exceed the limit of ${max} keys and values (amqp.transaction.values.max): commit more often`,
       );
     transaction.publishes.push(held);
     transaction.bytes += bytes;
@@ -115,7 +115,7 @@ export class Transactions implements Participant {
     if (unsettled.length === count) return;
     let known = 0;
     while (known < Math.min(count, repeatedMax) && own?.has(from + known)) known++;
-    if (known < count) this.doom('nothing was committed: a delivery had already been settled or requeued', id);
+    if (known < count) this.doom('nothing was committed: the transaction settles a delivery that had already been settled or requeued', id);
   }
 
   /** A delivery has further frames to come, or no longer. */

@@ -29,7 +29,7 @@ export const answerDescribeConfigs: HandlerOf<typeof describeConfigs> = async (c
           errorCode: ErrorCode.none,
           configs: describeSettings(nodeSettings(client), configurationKeys, true),
         };
-      const errorMessage = `this is node ${node}, and a node can describe only its own settings`;
+      const errorMessage = `this is node ${node}, and a node can describe only its own settings: send the request to the node that you want to describe`;
       return { ...head, errorCode: ErrorCode.invalidRequest, errorMessage };
     }
     if (resourceType !== Resource.topic)

@@ -103,7 +103,7 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
     errorMessage:
-      'the user or virtual host is over its rate limit, and too many batches from producers that have disconnected are still waiting: produce more slowly',
+      'the user or virtual host is over its rate limit, and too many throttled batches from disconnected producers are still waiting to be stored: produce more slowly',
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,
@@ -164,7 +164,7 @@ function answerFor(index: number, outcome: Refused | Stored) {
 /** A kafkajs that takes this node for another one leaves out its records, and reports them as stored unless the answer has an error. */
 function refuseEmpty(client: KafkaClient) {
   const errorMessage =
-    'a Kafka client sent a Produce request without records. If the client is kafkajs and its sends fail, restart it';
+    'a Kafka client sent a Produce request without records. If the client is kafkajs and its sends fail, restart the client';
   client.warnOnce({ clientId: client.clientId }, errorMessage);
   return { name: '', partitionResponses: [answerFor(-1, { errorCode: ErrorCode.notLeader, errorMessage })] };
 }

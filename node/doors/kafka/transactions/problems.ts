@@ -65,6 +65,6 @@ export function idRefusal(client: KafkaClient, id: string): Refusal | null {
   const hint =
     refused.code === 'precondition-failed'
       ? ''
-      : 'a transactional id requires the write permission on an exchange of the same name: ';
+      : 'a transactional id requires the write permission on an exchange with the same name as the id: ';
   return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: hint + refused.detail };
 }

@@ -77,7 +77,7 @@ export async function definePush(
   const push = { vhost: topic.vhost, component: pushComponent, name };
   if (context.admin.metadata.parameters.parameter(topic.vhost, pushComponent, name) !== undefined)
     throw invalidParameter(
-      `Endpoint: the subscription needs a push (an HTTP delivery job) named '${name}', but a different push already has that name. Delete that push first`,
+      `Endpoint: the subscription needs a push (an HTTP delivery job) named '${name}', but a different push already has that name. Delete the existing push first`,
     );
   const value = { topic: topic.name, ...address, attributes: JSON.stringify(attributes), pending: true };
   await context.pushes.put(by, push, value, true).catch((error) => {

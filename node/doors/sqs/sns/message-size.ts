@@ -25,6 +25,6 @@ export function checkMessageSize(attributes: Attributes, protocols: readonly str
     throw invalidParameter(`MaximumMessageSize: the value must be an integer from ${bytes.min} to ${bytes.max}`);
   if (size > bytes.usual && (protocols.length > largeSubscriptionsMax || protocols.some((one) => one !== 'sqs')))
     throw invalidParameter(
-      `MaximumMessageSize: a topic that allows more than ${bytes.usual} bytes can have at most ${largeSubscriptionsMax} subscribers, and all of them must be queues`,
+      `MaximumMessageSize: a topic that allows messages larger than ${bytes.usual} bytes can have at most ${largeSubscriptionsMax} subscribers, and all of them must be queues`,
     );
 }

@@ -83,7 +83,7 @@ export const subscriptionOperations: SnsOperations = {
       const password = address?.headers?.authorization;
       if (url !== address?.url || (password !== undefined && password !== headers?.authorization))
         throw invalidParameter(
-          `Endpoint: the subscription already exists, and its push (HTTP delivery job) '${name}' has a different URL or password. Update the push, or unsubscribe first`,
+          `Endpoint: the subscription already exists, and its push (HTTP delivery job) '${name}' has a different URL or password than this request. Update the push, or unsubscribe first`,
         );
       if (one.isPending) await askToConfirm(context, caller, topic, one);
     }
