@@ -99,7 +99,8 @@ export class PushLoad implements Load {
     await this.stop();
     if (incomplete === null) judge.finish();
     const { counts: pushes, violations } = judge;
-    if (pushes.taken < takenMin) incomplete ??= `too little traffic to check: only ${pushes.taken} messages were pushed over HTTP`;
+    if (pushes.taken < takenMin)
+      incomplete ??= `too little traffic to check: only ${pushes.taken} messages were pushed over HTTP`;
     return { unanswered: unanswered.reduce((a, b) => a + b), leftovers: [], incomplete, violations, pushes };
   }
 

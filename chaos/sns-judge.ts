@@ -81,7 +81,8 @@ export class SnsJudge {
     const id = idOf(body);
     const publish = this.#publishes.get(id);
     this.#copies++;
-    if (!publish?.queues.includes(queue)) return this.#report('phantom', id, `was found in ${queue}, but should not have been routed to that queue`);
+    if (!publish?.queues.includes(queue))
+      return this.#report('phantom', id, `was found in ${queue}, but should not have been routed to that queue`);
     if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in ${queue} twice`);
     publish.reached.add(queue);
     if (!isTextOf(id, body)) this.#report('corrupt', id, `has a different body in ${queue}`);

@@ -54,7 +54,8 @@ export class TransactionJudge {
     const { input, transaction, place } = output;
     const known = this.#transactions.get(transaction);
     const seen = `was read at ${place} by ${reader}`;
-    if (!known?.inputs.includes(input)) return this.#report('phantom', input, `${seen}, but no transactional producer wrote it`);
+    if (!known?.inputs.includes(input))
+      return this.#report('phantom', input, `${seen}, but no transactional producer wrote it`);
     if (known.fate === 'open' || known.fate === 'aborted')
       return this.#report('uncommitted', input, `${seen}, although transaction ${transaction} is ${known.fate}`);
     const found = this.#found.get(reader)!;
@@ -70,7 +71,8 @@ export class TransactionJudge {
     if (open.length > 0) return;
     for (const [reader, found] of this.#found) {
       for (const input of this.#inputs)
-        if (!found.has(input)) this.#report('lost', input, `is in the input topic, but ${reader} found no copy in the output topic`);
+        if (!found.has(input))
+          this.#report('lost', input, `is in the input topic, but ${reader} found no copy in the output topic`);
       for (const [name, { fate, inputs }] of this.#transactions) {
         const count = inputs.filter((input) => found.get(input)?.transaction === name).length;
         if (count < inputs.length && (count > 0 || fate === 'committed'))

@@ -155,7 +155,9 @@ export class Host {
     this.#parts.mail.isolate(on);
     this.#events.log(
       'warn',
-      on ? 'this node is isolated from all other nodes for a test or for rescue mode' : 'no longer isolated from the other nodes',
+      on
+        ? 'this node is isolated from all other nodes for a test or for rescue mode'
+        : 'no longer isolated from the other nodes',
       {},
     );
   }

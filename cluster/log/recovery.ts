@@ -269,7 +269,11 @@ async function takeLogFile(
   const path = logFilePath(sequence, FileKind.log);
   const opened = await openLogFile(disk, folder, identity, sequence, FileKind.log, listed, isLast);
   if (opened.kind === 'newer')
-    throw new LogError('corrupt', `manifest is older than a log file: an old copy of the manifest was restored. ${remedy}`, path);
+    throw new LogError(
+      'corrupt',
+      `manifest is older than a log file: an old copy of the manifest was restored. ${remedy}`,
+      path,
+    );
   if (opened.kind === 'empty') {
     garbage.push(path);
     // After the next crash the file may appear again, torn. By then the manifest must record that it is empty.

@@ -294,7 +294,10 @@ export class Snapshots {
     if (group.hasEnded || group.snapshot.index >= index || group.installing)
       throw new LogError('stale', `group ${group.group} has a newer snapshot than the one at index ${index}`);
     if (group.termAt(index) !== term && liveAbove > group.lastIndex)
-      throw new LogError('invalid', `snapshot expects entries up to ${liveAbove}, but the log ends at ${group.lastIndex}`);
+      throw new LogError(
+        'invalid',
+        `snapshot expects entries up to ${liveAbove}, but the log ends at ${group.lastIndex}`,
+      );
   }
 
   /** The step from which the snapshot counts: a checkpoint record. Memory changes when the record is gathered, the manifest once it is durable. */

@@ -137,7 +137,9 @@ export class Rebuilds {
     for (const other of others)
       for (const member of statusOf(other)?.members ?? []) if (member !== node) others.add(member);
     const isTold = (statusOf(leader)?.members.length ?? 0) > 0;
-    return isTold ? [...others] : `node ${leader} has not yet reported which nodes have replicas of the cluster metadata`;
+    return isTold
+      ? [...others]
+      : `node ${leader} has not yet reported which nodes have replicas of the cluster metadata`;
   }
 
   #problemWith(id: number, others: readonly number[]): string | null {

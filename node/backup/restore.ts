@@ -108,7 +108,9 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   const expires = (row: QueueRow) => filled.has(row.uid) && 'x-expires' in (row.configured ?? row.arguments);
   const expiring = rowsOf(choice.early, 'queue').filter(expires).length;
   if (expiring > 0)
-    job.reporter.note(`restored queues with x-expires will be deleted with their messages unless clients use the queues soon. Queues affected: ${expiring}`);
+    job.reporter.note(
+      `restored queues with x-expires will be deleted with their messages unless clients use the queues soon. Queues affected: ${expiring}`,
+    );
   return false;
 }
 

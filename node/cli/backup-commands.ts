@@ -73,7 +73,11 @@ export const backupCommand: Command = {
       about:
         'deletes old backups and the data that no remaining backup uses; does not need a running cluster or the encryption key',
       flags: {
-        keep: { value: 'COUNT', about: 'the number of complete backups to keep; backups of each cluster, virtual host, topic or queue are counted separately' },
+        keep: {
+          value: 'COUNT',
+          about:
+            'the number of complete backups to keep; backups of each cluster, virtual host, topic or queue are counted separately',
+        },
         'keep-for': {
           value: 'AGE',
           about: 'keeps all backups newer than this age, such as 30d; the latest backup is always kept',

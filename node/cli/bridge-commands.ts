@@ -74,7 +74,11 @@ const pushes: Command = {
       flags: {
         vhost,
         ...definitionFlags,
-        unset: { value: 'FIELD', about: 'resets a field of the push, such as rate, headers or keys, to its default', repeats: true },
+        unset: {
+          value: 'FIELD',
+          about: 'resets a field of the push, such as rate, headers or keys, to its default',
+          repeats: true,
+        },
       },
     },
     pause: { words: 'PUSH', about: 'pauses a push; messages wait in the queue or stream', flags: { vhost } },
@@ -90,7 +94,8 @@ const pushes: Command = {
 
 const asUser = {
   value: 'USER',
-  about: "runs the shovel or federation upstream with this user's permissions (administrators only); default: the current user",
+  about:
+    "runs the shovel or federation upstream with this user's permissions (administrators only); default: the current user",
 };
 
 const shovels: Command = {

@@ -10,7 +10,8 @@ import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const groupProtocol: Flag = {
   value: 'PROTOCOL',
-  about: 'the protocol of the group: kafka or amqp; required if a Kafka consumer group and a named AMQP stream consumer have the same name',
+  about:
+    'the protocol of the group: kafka or amqp; required if a Kafka consumer group and a named AMQP stream consumer have the same name',
   choices: ['kafka', 'amqp'],
 };
 
@@ -274,7 +275,8 @@ export const commands: Readonly<Record<string, Command>> = {
           },
           topic: {
             value: 'TOPIC',
-            about: 'resets offsets only in this topic, which may be new to the group; default: all topics that the group has read',
+            about:
+              'resets offsets only in this topic, which may be new to the group; default: all topics that the group has read',
           },
           partition: { value: 'NUMBER', about: 'only this partition of the topic' },
           protocol: groupProtocol,
@@ -425,7 +427,10 @@ export const commands: Readonly<Record<string, Command>> = {
         flags: {
           vhost: onlyVhost,
           name: named,
-          sort: { ...sort('name, channels, received (bytes from the client) or sent (bytes to the client)'), choices: ['name', 'channels', 'received', 'sent'] },
+          sort: {
+            ...sort('name, channels, received (bytes from the client) or sent (bytes to the client)'),
+            choices: ['name', 'channels', 'received', 'sent'],
+          },
           limit,
         },
       },
@@ -452,7 +457,11 @@ export const commands: Readonly<Record<string, Command>> = {
           'shows the queues with the highest rates until you press q. If the output is not a terminal, the list is printed once',
         flags: {
           vhost: onlyVhost,
-          sort: { value: 'COLUMN', about: 'sorts by name, messages, in (publish rate), out (delivery rate), bytes or age (of the oldest message); default: in' },
+          sort: {
+            value: 'COLUMN',
+            about:
+              'sorts by name, messages, in (publish rate), out (delivery rate), bytes or age (of the oldest message); default: in',
+          },
           interval,
         },
       },
@@ -460,7 +469,11 @@ export const commands: Readonly<Record<string, Command>> = {
         words: '',
         about: 'shows the connections that have sent the most data until you press q',
         flags: {
-          sort: { value: 'COLUMN', about: 'sorts by name, channels, received (bytes from the client) or sent (bytes to the client); default: received' },
+          sort: {
+            value: 'COLUMN',
+            about:
+              'sorts by name, channels, received (bytes from the client) or sent (bytes to the client); default: received',
+          },
           interval,
         },
       },
@@ -628,7 +641,10 @@ export const commands: Readonly<Record<string, Command>> = {
       '': {
         words: 'QUEUE ID...',
         about: 'sends the dead letters with these IDs back to their source queues. Use "warren find" to get the IDs',
-        flags: { vhost, to: { value: 'QUEUE', about: 'moves the messages to this queue instead of their source queues' } },
+        flags: {
+          vhost,
+          to: { value: 'QUEUE', about: 'moves the messages to this queue instead of their source queues' },
+        },
       },
     },
     examples: [['replay failed-orders 12-345-0 12-377-4', '']],
@@ -811,7 +827,9 @@ export const commands: Readonly<Record<string, Command>> = {
           "deletes one node's replica of a Raft group and copies it again from the other nodes. GROUP is meta (the cluster metadata) or a shard (a Raft group that stores queues or streams), such as shard-1",
       },
     },
-    examples: [['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica of shard-1 on the node given by --http']],
+    examples: [
+      ['rebuild shard-1 --http 127.0.0.1:15673', 'rebuilds the replica of shard-1 on the node given by --http'],
+    ],
     notes: [
       'Use this command for a replica that has halted after an error; "warren health" shows the cause. The request ' +
         "is rejected unless another node is the group's leader and all other nodes are reachable.",

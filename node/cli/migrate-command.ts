@@ -28,7 +28,10 @@ export const migrateCommand: Command = {
   },
   examples: [
     ['migrate --check http://rabbit:15672 rabbitmq.conf', ''],
-    ['migrate --check definitions.json rabbitmq.conf enabled_plugins', 'checks the files without a running RabbitMQ broker'],
+    [
+      'migrate --check definitions.json rabbitmq.conf enabled_plugins',
+      'checks the files without a running RabbitMQ broker',
+    ],
     ['migrate http://rabbit:15672 --from-user admin --from-password-file rabbit.txt', ''],
     ['migrate https://rabbit:15671 --vhost shop --once', ''],
   ],

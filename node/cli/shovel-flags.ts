@@ -49,11 +49,14 @@ export const shovelFieldFlags: Flags = {
   'dest-queue-args': pairs('an argument for declaring the destination queue if it does not exist'),
   'dest-predeclared': { about: 'waits for the destination to exist instead of declaring it' },
   'dest-publish-properties': pairs('a message property to set, such as delivery_mode=2'),
-  'dest-add-forward-headers': { about: 'adds the header x-shovelled, which records the source and destination of the shovel' },
+  'dest-add-forward-headers': {
+    about: 'adds the header x-shovelled, which records the source and destination of the shovel',
+  },
   'dest-add-timestamp-header': { about: 'adds the header x-shovelled-timestamp' },
   'dest-unroutable': {
     value: 'ACTION',
-    about: 'what to do when the exchange cannot route a message: wait (block the shovel) or drop (discard the message); default: wait',
+    about:
+      'what to do when the exchange cannot route a message: wait (block the shovel) or drop (discard the message); default: wait',
     choices: ['wait', 'drop'],
   },
   ...remoteFlags,

@@ -81,7 +81,8 @@ function recordNewPort(
 ): string | null {
   // Further processes find their cluster by the addresses that they stored when they joined.
   if (nodes.some(({ config }) => processesWithData(config.dataFolder).length > 0)) {
-    const way = former === null ? 'use the same --port as when the nodes last ran' : `free the ports of --port ${former}`;
+    const way =
+      former === null ? 'use the same --port as when the nodes last ran' : `free the ports of --port ${former}`;
     return `--port 0: the nodes in ${dataFolder} have several processes and cannot change their ports; ${way}`;
   }
   try {

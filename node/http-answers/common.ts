@@ -7,7 +7,10 @@ export const Problem = v.object({
   error: about(text, 'A machine-readable error type.'),
   ...optional({
     reason: about(text, 'A description of the problem and how to fix it.'),
-    detail: about(text, "Describes which object was not found, when `error` and `reason` contain only RabbitMQ's generic not-found text."),
+    detail: about(
+      text,
+      "Describes which object was not found, when `error` and `reason` contain only RabbitMQ's generic not-found text.",
+    ),
   }),
 });
 export type Problem = Shape<typeof Problem>;

@@ -43,6 +43,9 @@ export const MqttSession = v.object({
 export type MqttSession = Shape<typeof MqttSession>;
 
 export const ImportedRetained = v.object({
-  payload: about(text, 'The payload of the retained message, in base64. Empty if no retained message was imported from another broker for this MQTT topic.'),
+  payload: about(
+    text,
+    'The payload of the retained message, in base64. Empty if no retained message was imported from another broker for this MQTT topic.',
+  ),
 });
 export type ImportedRetained = Shape<typeof ImportedRetained>;

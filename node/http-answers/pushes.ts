@@ -8,7 +8,10 @@ export const Push = v.object({
   vhost: text,
   queue: about(text, 'The queue or stream that the push reads from.'),
   stream: flag,
-  url: about(text, 'The target URL without its query string. Users without the tag `policymaker` see only the scheme, host and port.'),
+  url: about(
+    text,
+    'The target URL without its query string. Users without the tag `policymaker` see only the scheme, host and port.',
+  ),
   user: text,
   paused: flag,
   definition: about(table, 'The fields that were set in the definition. Secrets are replaced with a placeholder.'),
@@ -29,7 +32,10 @@ export const Push = v.object({
     delivered: integer,
     failed: about(integer, 'The number of failed delivery attempts.'),
     failed_in_row: about(integer, 'The number of failures since the target last accepted a message.'),
-    skipped: about(integer, 'The number of records that the source stream deleted because of its retention limits before they could be sent.'),
+    skipped: about(
+      integer,
+      'The number of records that the source stream deleted because of its retention limits before they could be sent.',
+    ),
     in_flight: about(integer, 'The number of requests that are waiting for a response.'),
     last_answer: v.object({
       at: time,

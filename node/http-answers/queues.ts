@@ -23,7 +23,10 @@ export const Redrive = v.object({
   state: v.picklist(['running', 'done', 'cancelled', 'failed']),
   total: integer,
   moved: integer,
-  on_their_way: about(integer, 'The number of messages that the redrive has removed from the dead-letter queue but that have not reached their destination queue yet.'),
+  on_their_way: about(
+    integer,
+    'The number of messages that the redrive has removed from the dead-letter queue but that have not reached their destination queue yet.',
+  ),
   started_at: time,
 });
 export type Redrive = Shape<typeof Redrive>;

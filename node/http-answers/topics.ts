@@ -13,7 +13,10 @@ export const ListedTopic = v.object({
   name: text,
   vhost: text,
   partitions: integer,
-  plain: about(flag, 'True if the topic is a single standalone stream. False if its partitions are streams that are bound to an exchange.'),
+  plain: about(
+    flag,
+    'True if the topic is a single standalone stream. False if its partitions are streams that are bound to an exchange.',
+  ),
   settings,
   retention: Retention,
   records: about(known, 'The number of records. Null if a partition is not responding.'),

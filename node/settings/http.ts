@@ -222,6 +222,6 @@ export const httpSettings = {
     1 * MiB,
     64 * KiB,
     64 * MiB,
-    "The web UI receives management API responses as live updates. This is the maximum size of one response.",
+    'The web UI receives management API responses as live updates. This is the maximum size of one response.',
   ),
 } as const satisfies Table;

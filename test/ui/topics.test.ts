@@ -101,7 +101,9 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
   it('do not call a group without offsets up to date', async () => {
     const page = await visitors().enter(at('#/groups'));
     await row(page, 'Consumer groups', 'up to 40').getByRole('link', { name: 'stuck' }).click();
-    await page.getByText('up to 40 records behind (an estimate, because the group has no committed offset in 3 partitions)').waitFor();
+    await page
+      .getByText('up to 40 records behind (an estimate, because the group has no committed offset in 3 partitions)')
+      .waitFor();
     await row(page, 'Partitions', 'payments 2 none').getByRole('link', { name: 'none' }).click();
     await page.locator('pre').getByText('"order": 0').waitFor();
   });

@@ -131,7 +131,8 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.argumentsTooLarge]: `the arguments of all new partitions are limited to ${topicBounds.argumentsBytes} bytes in total: use fewer arguments or partitions`,
   [Refusal.otherSettings]:
     'the stream cannot become a partition of the topic, because their settings differ: give the stream and the topic the same settings first',
-  [Refusal.topicHasRecord]: 'the request was not applied, because a cluster upgrade finished at the same time: try again',
+  [Refusal.topicHasRecord]:
+    'the request was not applied, because a cluster upgrade finished at the same time: try again',
   [Refusal.settingsChanged]: 'other clients are changing the same setting: try again',
   [Refusal.tooLarge]: 'the change is too large to be replicated: make it smaller',
 };

@@ -101,7 +101,8 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   } catch {
     return 'the response is neither JSON nor empty';
   }
-  if (text.startsWith('"') && text.includes('itemIdentifier')) return 'batchItemFailures is encoded as JSON twice: the response must be a JSON object, not a string';
+  if (text.startsWith('"') && text.includes('itemIdentifier'))
+    return 'batchItemFailures is encoded as JSON twice: the response must be a JSON object, not a string';
   // Lambda's emulator sets no header.
   if (
     typeof result.errorType === 'string' ||

@@ -31,7 +31,8 @@ const ownShare = 1 / 16;
 
 const crowded: Obstacle = {
   state: 'blocked',
-  reason: 'there is not enough memory for the next message, because other messages from remote brokers are using the allowed memory',
+  reason:
+    'there is not enough memory for the next message, because other messages from remote brokers are using the allowed memory',
   hint: 'pause the shovels that are slow or blocked, or raise bridges.bytes.max',
 };
 

@@ -20,7 +20,8 @@ const crowded: Hindrance = {
   ...{
     state: 'blocked',
     until: 'time',
-    reason: 'there is not enough memory for the next message, because large messages in other shovels are using the allowed memory',
+    reason:
+      'there is not enough memory for the next message, because large messages in other shovels are using the allowed memory',
   },
   hint: 'forwarding resumes automatically; bridges.bytes.max sets the memory limit',
 };

@@ -479,7 +479,10 @@ export class RemoteSource implements Source {
       if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus)
         return deleteQueue(connection, queue, done);
       const details = { vhost: parameter.vhost, queue, uri: connection.address.shown };
-      node.log.warn(details, 'a shovel or federation link was deleted, but its queue on the remote broker was kept because the queue is not empty');
+      node.log.warn(
+        details,
+        'a shovel or federation link was deleted, but its queue on the remote broker was kept because the queue is not empty',
+      );
       done();
     };
     this.#feed.unbind!(connection);

@@ -270,7 +270,8 @@ class Migration {
     // Clients that make and delete empty queues must not hold up the end.
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
     return missed.map(
-      (queue) => `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue list`,
+      (queue) =>
+        `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue list`,
     );
   }
 

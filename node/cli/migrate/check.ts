@@ -151,7 +151,10 @@ class Check {
     const result = readConfig({ flags: ['--config', file], environment: withoutSettings(this.#call.environment) });
     if (!result.ok) {
       for (const what of result.error.split('\n'))
-        this.blocked.push({ what, step: 'A Warren node cannot start with this configuration file. Correct or remove the line.' });
+        this.blocked.push({
+          what,
+          step: 'A Warren node cannot start with this configuration file. Correct or remove the line.',
+        });
       return;
     }
     this.moves.push(`the settings in ${file}: start each node with --config`);

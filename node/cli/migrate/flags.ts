@@ -4,7 +4,7 @@ import type { Flags } from '../command.ts';
 
 export const otherFlags: Flags = {
   'from-user': { value: 'NAME', about: 'an administrator on the source broker; default: guest' },
-  'from-password-file': { value: 'FILE', about: "a file whose first line is the password for --from-user" },
+  'from-password-file': { value: 'FILE', about: 'a file whose first line is the password for --from-user' },
   'from-ca-file': {
     value: 'FILE',
     about: 'a file with the CA certificates of the source broker, if it uses a private CA',
@@ -37,7 +37,8 @@ export const otherFlags: Flags = {
   },
   'statistics-age': {
     value: 'SECONDS',
-    about: "the maximum age of the message counts in the source broker's management API. The command waits this long before it treats the source queues as empty; default: 15",
+    about:
+      "the maximum age of the message counts in the source broker's management API. The command waits this long before it treats the source queues as empty; default: 15",
   },
 };
 

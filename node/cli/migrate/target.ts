@@ -182,7 +182,9 @@ export class MigrateTarget {
     const label = labelOf(queue);
     if (answer?.status === created && this.#filled.has(label)) this.deleted.add(label);
     if (own.auto_delete)
-      this.#note(`cannot keep ${label} from expiring: the queue is auto-delete, so it expires unless a consumer is connected`);
+      this.#note(
+        `cannot keep ${label} from expiring: the queue is auto-delete, so it expires unless a consumer is connected`,
+      );
     else if (answer !== null && answer.status >= 300)
       this.#note(`cannot keep ${label} from expiring: ${this.#here.refusalOf(answer)}`);
     return expiry;

@@ -74,5 +74,7 @@ export const mqttRules: Rules = {
       : storage(value, others, rest),
   'mqtt.retained_message_store_dets_sync_interval': storage,
   'mqtt.durable_queue_type': storage,
-  'mqtt.mailbox_soft_limit': unused('use mqtt.subscriber.bytes.max to limit the total size of the messages that wait for a slow MQTT client'),
+  'mqtt.mailbox_soft_limit': unused(
+    'use mqtt.subscriber.bytes.max to limit the total size of the messages that wait for a slow MQTT client',
+  ),
 };

@@ -133,7 +133,8 @@ async function receiveAgain(
   const renewed = await Promise.all(
     earlier.handles.map((handle) => client.renewLease({ queue: record.name, handle }, leaseMilliseconds)),
   );
-  if (renewed.includes('gone')) throw refuse('A message returned by an earlier request with the same id has been deleted');
+  if (renewed.includes('gone'))
+    throw refuse('A message returned by an earlier request with the same id has been deleted');
   const messages = renewed.filter((each) => typeof each === 'object');
   if (messages.length === renewed.length) return messages;
   attempts.forget(key);

@@ -80,7 +80,7 @@ function destinationOf(text: string, stated: DestinationType | null, names: Know
   if (prefix === '' && stated === 'topic' && names.hasQueue(key!))
     throw wrongDestination(
       text,
-      "is used as a topic (MULTICAST), but a queue with that name exists: use the destination /topic/NAME in every client that sends or subscribes to the topic",
+      'is used as a topic (MULTICAST), but a queue with that name exists: use the destination /topic/NAME in every client that sends or subscribes to the topic',
     );
   if (kind === 'temporary') return { ...address, key: text };
   return { ...address, kind: kind !== 'exchange' && key === directReplyTo ? 'temporary' : kind, key: key ?? '' };

@@ -86,7 +86,8 @@ export function namedSubscriptionQueue(clientId: string, headers: Headers): stri
   const name = shortIn(headers, header)!;
   if (clientId === '') throw invalid(header, name, `a durable subscription needs the header 'client-id' in CONNECT`);
   const queue = `${stompSubscriptionPrefix}${clientId.replaceAll('%', '%25').replaceAll('.', '%2E')}.${name}`;
-  if (!isShort(queue)) throw invalid(header, name, "this subscription name and 'client-id' together are too long for a queue name");
+  if (!isShort(queue))
+    throw invalid(header, name, "this subscription name and 'client-id' together are too long for a queue name");
   return queue;
 }
 

@@ -33,7 +33,10 @@ const spell = (name: string) =>
     [/(?:\d+\.\d*|\.\d+|\d+(?=E[-+]?\d|[FD]\b))(?:E[-+]?\d+)?(?:[FD]\b)?/iy, readFraction],
     [/(?:0x[\dA-F]+|\d+)(?:L(?!IKE))?/iy, readInteger],
     [/(?:"[^"]*")+/y, (text) => application(unquote(text))],
-    [/['"]/y, (text) => `this ${text} is not closed; to include the closing character in a string or name, write it twice`],
+    [
+      /['"]/y,
+      (text) => `this ${text} is not closed; to include the closing character in a string or name, write it twice`,
+    ],
     [/--/y, () => 'end this comment (--) with a line feed; if you meant two minus signs, put a space between them'],
     [/!=/y, () => 'write <> for !='],
     [

@@ -18,7 +18,10 @@ export const sqlSpelling = createSpelling<Scalar>([
   [/\[(?:[^[\]]|\[\[|\]\])*\]/y, readDelimitedName],
   [/[a-z][a-z_-]*\.[a-z]\w*/iy, readQualifiedName],
   [/[a-z]\w*/iy, readWord],
-  [/['"[]/y, (text) => `this ${text} is not closed; to include the closing character in a string or name, write it twice`],
+  [
+    /['"[]/y,
+    (text) => `this ${text} is not closed; to include the closing character in a string or name, write it twice`,
+  ],
   [
     /./suy,
     (text) =>

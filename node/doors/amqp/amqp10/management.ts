@@ -60,7 +60,8 @@ export class Management implements Sink, Role {
   }
 
   take(message: ReceivedMessage, { id, isSettled }: Arrival, bytes: number): void {
-    if (this.#outgoing === null) throw invalidField('a request to /management needs a receiving link with the same name as the sending link');
+    if (this.#outgoing === null)
+      throw invalidField('a request to /management needs a receiving link with the same name as the sending link');
     const [method = '', path = ''] = [message.text('subject'), message.text('to')];
     this.#requests.push({ method, path, body: message.value(), id: message.properties.value(0), bytes });
     this.#host.connection.backlogChanged(bytes);

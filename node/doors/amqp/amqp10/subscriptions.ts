@@ -100,7 +100,9 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const binding = bindingOf(link, subscription, name);
   const differs = () =>
     link.fail(
-      inUse(`the subscription in queue '${name}' has consumers with a different topic, selector or noLocal setting than this link requests`),
+      inUse(
+        `the subscription in queue '${name}' has consumers with a different topic, selector or noLocal setting than this link requests`,
+      ),
     );
   // Of two clients that make the subscription at once, the first binding stays.
   const compare: Reply<readonly Binding[]> = (outcome) => {

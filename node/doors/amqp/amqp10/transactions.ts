@@ -115,7 +115,11 @@ export class Transactions implements Participant {
     if (unsettled.length === count) return;
     let known = 0;
     while (known < Math.min(count, repeatedMax) && own?.has(from + known)) known++;
-    if (known < count) this.doom('nothing was committed: the transaction settles a delivery that had already been settled or requeued', id);
+    if (known < count)
+      this.doom(
+        'nothing was committed: the transaction settles a delivery that had already been settled or requeued',
+        id,
+      );
   }
 
   /** A delivery has further frames to come, or no longer. */

@@ -74,7 +74,9 @@ export function healthRoutes(context: Context): Route[] {
     route(
       'GET',
       'health/checks/:check/:about',
-      checking('Runs a health check that requires an argument: `port-listener` with a port, or `protocol-listener` with a protocol.'),
+      checking(
+        'Runs a health check that requires an argument: `port-listener` with a port, or `protocol-listener` with a protocol.',
+      ),
       (_, { check, about }) => answer(checkHealth(context, [check, about])),
     ),
     route(

@@ -111,7 +111,8 @@ function topicProblem(definition: PushDefinition): string | null {
       ? null
       : `${field ?? 'format sns'} requires an SNS topic: set topic, or remove this field`;
   }
-  if (!isBridgeQueue(queue)) return 'queue: remove this field, because Warren creates the queue automatically for a push that delivers from an SNS topic';
+  if (!isBridgeQueue(queue))
+    return 'queue: remove this field, because Warren creates the queue automatically for a push that delivers from an SNS topic';
   if (format !== 'sns')
     return 'format must be sns for an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
   if (definition.offset !== undefined) return 'offset applies only to streams, not to SNS topics: remove it';

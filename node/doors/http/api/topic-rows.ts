@@ -18,7 +18,10 @@ type Statuses = readonly (StreamStatus | undefined)[];
 const streamsAtOnce = 100;
 
 export const topicQuery = {
-  streams_from: f.optional(f.about(f.digits(9), 'The lowest partition number to include in the `streams` list of the response.'), 0),
+  streams_from: f.optional(
+    f.about(f.digits(9), 'The lowest partition number to include in the `streams` list of the response.'),
+    0,
+  ),
   streams_count: f.optional(f.digits(9)),
   readers: f.about(
     f.queryFlag,

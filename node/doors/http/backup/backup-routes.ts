@@ -133,7 +133,8 @@ export function backupRoutes(context: Context): Route[] {
         answerHeaders: {
           ...answersBytes.answerHeaders,
           'warren-next': 'The offset at which the next request should start.',
-          'warren-lost': 'Present if the requested records before the offset in `warren-next` no longer exist on any node.',
+          'warren-lost':
+            'Present if the requested records before the offset in `warren-next` no longer exist on any node.',
         },
       },
       async (request, { backup }) => {

@@ -36,7 +36,10 @@ const describe = (kind: string, name: string, vhost: string | null): string =>
 export async function restoreMetadata(target: MetadataTarget, { run, rows }: MetadataBatch): Promise<string[]> {
   await target.restoring.begin();
   if (run !== undefined && runIn(target.metadata)?.began !== run)
-    throw new BrokerError('precondition-failed', 'another command has ended this restore by finishing or abandoning it');
+    throw new BrokerError(
+      'precondition-failed',
+      'another command has ended this restore by finishing or abandoning it',
+    );
   const restorer = new Restorer(target, run !== undefined);
   let running: Promise<void>[] = [];
   let hasStream = false;

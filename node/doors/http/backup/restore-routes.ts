@@ -54,7 +54,7 @@ const offsetsBody = f.exactObject({
 const groupBody = f.exactObject({ vhost: f.shortText, group: f.text });
 const ageBody = f.exactObject({
   vhost: f.shortText,
-  stream: f.about(f.shortText, "The stream name of any partition of the topic. It identifies the topic to change."),
+  stream: f.about(f.shortText, 'The stream name of any partition of the topic. It identifies the topic to change.'),
   milliseconds: f.about(f.wholeNumber(-1), 'The retention time in milliseconds. -1 means no limit.'),
 });
 

@@ -42,7 +42,10 @@ const nackBody = f.object({
     f.about(f.seconds(0, leaseMillisecondsMax), 'The number of seconds before the messages can be delivered again.'),
   ),
   requeue: f.optional(f.about(f.boolean, 'If false, the messages are dead-lettered instead of requeued.'), true),
-  failed: f.optional(f.about(f.boolean, 'If false, rejecting the messages does not count as a failed delivery attempt.'), true),
+  failed: f.optional(
+    f.about(f.boolean, 'If false, rejecting the messages does not count as a failed delivery attempt.'),
+    true,
+  ),
 });
 const settled = { 200: Settled, default: BatchProblem };
 

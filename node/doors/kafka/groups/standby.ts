@@ -31,7 +31,8 @@ export const endStandby = (told: Told | Refused, epoch: number): Told | Refused 
   told === unknownMember && epoch === standbyEpoch
     ? {
         error: ErrorCode.fencedMemberEpoch,
-        message: 'the group no longer has members that use the classic protocol, so this consumer can now get partitions: rejoin the group',
+        message:
+          'the group no longer has members that use the classic protocol, so this consumer can now get partitions: rejoin the group',
       }
     : told;
 

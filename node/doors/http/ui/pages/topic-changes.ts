@@ -69,7 +69,9 @@ export function changeRetention(topic: Topic): void {
   const apply = async (after: Retention) => {
     await put(pathOf(topic), { settings: settingsFor(after, before), if: 'present' });
     const { retention }: Topic = await get(`${pathOf(topic)}?streams_count=0`);
-    const why = keepsLess(retention, after) ? ' The retention is lower than you requested, because a policy limits it.' : '';
+    const why = keepsLess(retention, after)
+      ? ' The retention is lower than you requested, because a policy limits it.'
+      : '';
     return `Retention of ${shown}: ${retentionText(retention)}.${why}`;
   };
   ask({

@@ -63,7 +63,12 @@ it.each<[string, RecordSchema, string, string]>([
   ['groups within groups', message(''), `00${'0b'.repeat(1000)}`, '100 levels'],
   ['a field beyond its message', message('M m = 1;'), '00 0a01 1001', 'ends in the middle of a value'],
   ['a field of another type', message('string s = 1;'), '00 0801', 'a different type'],
-  ['endless message indexes', message(''), 'feffffff0f 0000', 'refers to a Protobuf message type that is not in the schema'],
+  [
+    'endless message indexes',
+    message(''),
+    'feffffff0f 0000',
+    'refers to a Protobuf message type that is not in the schema',
+  ],
   ['a deep schema', proto('message M {'.repeat(90_000)), '00', '100 levels'],
   ['comments without an end', proto(`message M { ${'/* '.repeat(300_000)}`), '00', 'not a valid .proto'],
   ['a long package', proto(`package ${long}; message M {}`), '00', '500 characters'],
