@@ -45,7 +45,7 @@ export class CommitJudge {
           report(
             'torn',
             name,
-            `was committed, but ${acknowledgedBy.get(id) ?? 'the final check of the queues'} also received its input message ${id}`,
+            `was committed, but the message ${id} that it acknowledged was also delivered to ${acknowledgedBy.get(id) ?? 'the client that drained the queues'}`,
           );
         acknowledgedBy.set(id, name);
       }

@@ -143,7 +143,7 @@ export function summaryOf(report: ChaosReport, machine: Machine): string[] {
     ...inconclusive.map(({ name, reason }) => `${name}: inconclusive: ${reason.split('\n', 1)[0]}`),
     ...missed.map(
       (one) =>
-        `${one.name}: stalled for ${Math.round(one.longestStallMilliseconds)} ms, the goal is ${one.stallMillisecondsMax} ms` +
+        `${one.name}: stalled for ${Math.round(one.longestStallMilliseconds)} ms, longer than the goal of ${one.stallMillisecondsMax} ms` +
         (machinesPartOf(one) === '' ? '' : `; ${machinesPartOf(one)}`),
     ),
   ];

@@ -38,7 +38,7 @@ export class MqttLoad implements Load {
     if (refused !== undefined) {
       await load.stop();
       const answer = refused.granted === null ? 'no SUBACK' : `the return code ${refused.granted}`;
-      throw new Error(`a subscription with QoS ${options.qos} got ${answer}`);
+      throw new Error(`a client requested a subscription with QoS ${options.qos}, but the broker sent ${answer}`);
     }
     for (let i = 0; i < options.publishers; i++) load.#publishers.push(new MqttPublisher(i, options, history));
     return load;

@@ -97,7 +97,7 @@ export function parseChaosFlags(flags: readonly string[]): CommandResult {
   if (values.list) return done({ kind: 'list' });
   if (values.judge !== undefined) {
     return values.judge === ''
-      ? fail('--judge = "": must be the path of a ledger')
+      ? fail('--judge = "": must be the path of a ledger (the client event log of an earlier run)')
       : done({ kind: 'judge', ledger: values.judge });
   }
   try {
@@ -140,7 +140,7 @@ function readOptions(values: Values): ChaosOptions {
   if (out === '') throw new Error('--out = "": must be a path');
   if (toxiproxy !== null && !/^(embedded|path|[./].+|https?:\/\/.+)$/.test(toxiproxy))
     throw new Error(
-      `--toxiproxy = "${toxiproxy}": must be "embedded", "path", the path of an executable, or a URL such as http://127.0.0.1:8474`,
+      `--toxiproxy = "${toxiproxy}": must be "embedded", "path" (toxiproxy-server on the PATH), the path of an executable, or a URL such as http://127.0.0.1:8474`,
     );
   return {
     scenarios: readScenarios(values.scenario.flatMap((names) => names.split(','))),
@@ -215,7 +215,7 @@ function readFeatures(text: string): Feature[] {
     if (feature !== undefined) return feature;
     const hint =
       name === 'dedup'
-        ? 'deduplication is not tested: the workload expects duplicates, and the ledger only counts them'
+        ? 'deduplication is not tested: duplicates are allowed, so the ledger only counts them (the ledger is the client event log)'
         : 'no such feature';
     throw new Error(`--features = "${name}": ${hint}; the valid features are ${features.join(', ')}`);
   });
