@@ -540,7 +540,7 @@ export function checkLimits(limits: ClusterLimits): void {
   demand(lease.milliseconds > lease.renewMilliseconds, 'lease.milliseconds must be more than lease.renewMilliseconds');
   demand(
     lease.renewMilliseconds >= 2 * lease.requestMilliseconds,
-    'a lease must last long enough for at least two renewal requests',
+    'lease.renewMilliseconds must be at least twice lease.requestMilliseconds',
   );
   demand(limits.pipe.windowBytes >= 2 * limits.pipe.batchBytesMax, 'windowBytes must be at least twice batchBytesMax');
 }

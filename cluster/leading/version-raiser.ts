@@ -102,7 +102,7 @@ export class VersionRaiser {
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
       report(
         'warn',
-        'the rollback period set by "warren upgrade hold" cannot expire, because its start time must be stored as a global parameter, and the limit on global parameters has been reached: delete a global parameter, or run "warren upgrade finish"',
+        'the rollback period set by "warren upgrade hold" cannot expire. Warren stores the start of the period as a global parameter, but the limit on global parameters has been reached. Delete a global parameter, or run "warren upgrade finish"',
         {},
       );
     });

@@ -179,7 +179,7 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
 }
 
 /** Without a manifest, it is unknown what this node has acknowledged. */
-const remedy = 'Restore the latest state of the whole data directory, or replace this node with a new one';
+const remedy = 'Restore the whole data directory from a fully up-to-date copy, or replace this node with a new one';
 
 async function findManifest(disk: Disk): Promise<FoundManifest | null> {
   try {

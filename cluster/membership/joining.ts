@@ -325,7 +325,7 @@ export class Door {
     const { isUp, leave, report } = this.#context;
     if (state !== 'leaving') {
       if (isUp(node))
-        return `${name} is still running with different data: a new, empty broker process can join under the same name only after the old process exits`;
+        return `${name} is still running with different data than the new, empty broker process of the same name. The new process can join only after the old process exits`;
       const problem = await leave(node);
       if (problem !== null)
         return `the data of ${name} is lost, so this broker process must leave the cluster and rejoin. The process cannot leave yet: ${problem}`;
