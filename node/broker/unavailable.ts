@@ -48,7 +48,7 @@ export const shardUnavailable = (shard: number, effect = '') => noQuorum(`shard 
 export const notReturned = ({ name, vhost }: QueueRecord) =>
   new BrokerError(
     'unavailable',
-    `some messages of queue '${name}' in vhost '${vhost}' are reserved by a node that is not responding; nothing was changed, try again`,
+    `some messages of queue '${name}' in vhost '${vhost}' are reserved for consumers on a node that is not responding; nothing was changed, try again`,
   );
 
 /** The error for a publish during an alarm, which makes publishers wait. */

@@ -248,7 +248,7 @@ export const apartFromLock = (lock: string): BrokerError =>
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `the keys '${one}' and '${other}' are in different shards (Raft groups), so they cannot be used together. If you declare a list's queue over another protocol, set the argument ${listArgument}: see the Redis page of the manual`,
+    `the keys '${one}' and '${other}' are in different shards (Raft groups), so they cannot be used together. If you declare a list's queue over another protocol, set the argument ${listArgument} to true, so that the queue is in the same shard as the other lists: see the Redis page of the manual`,
   );
 
 /** Deletes the queue of an unused list early, so that it can be made in another shard. `done` gets false if it stays. */
