@@ -138,7 +138,7 @@ export class Runner {
     const user = metadata.access.user(plan.user);
     if (user?.uid !== plan.userUid)
       return this.#report(
-        blocked(`user '${plan.user}' was deleted`, 'submit the definition again with an existing user'),
+        blocked(`user '${plan.user}' was deleted`, 'submit the definition again with "user" set to an existing user'),
       );
     const principal = { user: user.name, uid: user.uid, tags: user.tags, ownQueue: plan.ownQueue };
     const lack = plan.lack(metadata, principal);

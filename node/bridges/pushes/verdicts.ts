@@ -80,7 +80,7 @@ function isRefusedByLambda({ status, headers }: Answered): boolean {
 /** Null: the status is about the messages. */
 function outageHint(status: number): string | null {
   if (status >= 300 && status <= 399) return 'pushes do not follow redirects: use the final URL';
-  if ([401, 403, 407].includes(status)) return 'correct the credentials of the push (its keys or headers field)';
+  if ([401, 403, 407].includes(status)) return 'correct the credentials in the "keys" or "headers" field of the push';
   if ([404, 405, 410].includes(status))
     return 'correct the URL. Statuses 404, 405 and 410 mark the whole HTTP endpoint as down. To reject a single message, the endpoint must respond with 400 or 500';
   if (status === 429) return 'lower the rate or the concurrency of the push';

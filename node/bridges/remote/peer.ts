@@ -90,7 +90,7 @@ export class Peer {
       return this.#closed(
         {
           state: 'blocked',
-          reason: 'the definition contains a placeholder instead of a URI',
+          reason: 'the definition was imported with a placeholder instead of a valid URI',
           hint: 'update the definition with the URI of the remote broker',
         },
         began,

@@ -392,7 +392,7 @@ export class RemoteSource implements Source {
     this.#resting = {
       ...{
         state: 'down',
-        reason: `connections to the source keep closing before the first message arrives, or while the largest message is being received: ${reason}`,
+        reason: `connections to the source keep closing before the first message arrives, or while the largest message so far is arriving: ${reason}`,
       },
       hint: `the remote broker may count each attempt as a failed delivery, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying. To retry immediately, pause and resume forwarding`,
     };

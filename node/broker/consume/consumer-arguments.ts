@@ -96,7 +96,7 @@ export function consumeRefusal(
   if (code !== ResultCode.refused) return unavailable(queue);
   const reason =
     selector === undefined
-      ? 'is a stream or has ordered groups, so it cannot store a persistent session'
+      ? 'is a stream or has ordered groups (x-message-groups), so it cannot store a persistent session'
       : 'has a single active consumer, so it does not support selectors: declare a queue without x-single-active-consumer';
   return new BrokerError('precondition-failed', `${what} ${reason}`);
 }

@@ -28,7 +28,7 @@ export function redriveQueue(
     return fail(new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a redrive', metadata)));
   const refused = session.rights.refusal('move messages to other queues', 'target', '');
   if (refused !== null) return fail(refused);
-  if (to === name) return fail(new BrokerError('precondition-failed', `the messages are already in queue '${name}'`));
+  if (to === name) return fail(new BrokerError('precondition-failed', `queue '${name}' is both source and target`));
   const begin = () => ask(session, queue, { queue: queue.uid, to, perSecond }, reply);
   if (to === null) return begin();
   const target = metadata.queue(session.vhost, to);
