@@ -76,7 +76,7 @@ export const backupCommand: Command = {
         keep: {
           value: 'COUNT',
           about:
-            'the number of complete backups to keep; backups of each cluster, virtual host, topic or queue are counted separately',
+            'the number of latest backups to keep, counted separately for each cluster, virtual host, topic or queue. Backups with missing data do not count toward this number',
         },
         'keep-for': {
           value: 'AGE',
@@ -99,7 +99,7 @@ export const backupCommand: Command = {
 
 export const restoreCommand: Command = {
   group: 'maintain',
-  about: 'restores a full backup into a new cluster, or a virtual host, topic or queue into any cluster',
+  about: 'restores a whole cluster into a new cluster, or a virtual host, topic or queue into any cluster',
   asksNode: true,
   actions: {
     '': {
@@ -115,7 +115,7 @@ export const restoreCommand: Command = {
         as: { value: 'NAME', about: 'restores the topic or queue under this name' },
         force: {
           about:
-            'restores even if the target has consumers or stricter policies, and allows a full restore into the original cluster',
+            'restores even if the target has consumers or a policy could delete restored messages. Also allows restoring a whole cluster into the cluster that the backup came from',
         },
         'max-age': {
           value: 'AGE',

@@ -76,7 +76,7 @@ const pushes: Command = {
         ...definitionFlags,
         unset: {
           value: 'FIELD',
-          about: 'resets a field of the push, such as rate, headers or keys, to its default',
+          about: 'resets a field of the push, such as "rate", "headers" or "keys" (the signing keys), to its default',
           repeats: true,
         },
       },

@@ -276,7 +276,7 @@ export const commands: Readonly<Record<string, Command>> = {
           topic: {
             value: 'TOPIC',
             about:
-              'resets offsets only in this topic, which may be new to the group; default: all topics that the group has read',
+              'resets offsets only in this topic, even if the group has never read it; default: all topics that the group has read',
           },
           partition: { value: 'NUMBER', about: 'only this partition of the topic' },
           protocol: groupProtocol,
@@ -413,7 +413,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
     },
     examples: [['audit --user clerk --event deleteQueue', '']],
-    notes: ['To enable the audit log, set audit.bytes.max.'],
+    notes: ['To enable the audit log, set the node setting audit.bytes.max to at least 8MiB.'],
     load: async () => (await import('./commands/audit.ts')).audit,
   },
   connections: {
@@ -849,7 +849,7 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   version: {
     group: 'other',
-    about: 'prints the Warren version; with any flag or in a terminal, also prints the version of each node',
+    about: 'prints the installed Warren version and, in a terminal, the version of each node. With a flag such as --http, prints only the node versions',
     asksNode: true,
     actions: { '': { words: '', about: '' } },
     examples: [],
