@@ -17,7 +17,7 @@ export interface CheckedJob extends StreamsJob {
 
 export const fullRestoreRuns = () =>
   new BackupProblem(
-    `a full restore into this cluster is unfinished and would later duplicate the messages that you restore now: finish the full restore first by running its command again. To abandon the full restore, ${givingUp}`,
+    `a full restore into this cluster is unfinished. If you restore part of a backup now, the full restore would add the same messages again. Run the full restore again to finish it first. To abandon the full restore, ${givingUp}`,
   );
 
 const notEmpty = (occupied: string) =>
@@ -91,7 +91,7 @@ export async function checkTargets(
     : `restore under a different name with --as, or delete the ${kind} first`;
   if (!isVhost(wish) && rowsOf(here, 'vhost').length === 0)
     throw new BackupProblem(
-      `this cluster has no vhost '${wish.vhost}': create the vhost first, or restore the entire vhost by using only --vhost`,
+      `this cluster has no vhost '${wish.vhost}': create the vhost first, or restore the entire vhost by using --vhost without --topic or --queue`,
     );
   const filled: SavedQueue[] = [...streams, ...queues];
   const targets = filled.length > 0 ? filled : rowsOf(early, 'queue').slice(0, 1).map(emptyQueue);

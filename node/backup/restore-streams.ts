@@ -33,7 +33,7 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
   await inParallel(streams, stepsAtOnce, async (stream) => {
     if ((await stepAt(job, stream, look)).has_readers && stream.next > 0 && !job.isForced)
       throw new BackupProblem(
-        `${describe('stream', stream)} has readers (connected consumers), whose offsets would not be restored: stop the consumers, pause the shovels and HTTP pushes that read the stream, and run the command again`,
+        `${describe('stream', stream)} has readers, and their offsets cannot be restored while they are connected: stop the consumers of the stream, pause the shovels and HTTP pushes that read the stream, and run the command again`,
       );
     const claimed = await target.step(nameOf(id, stream), { kind: 'claim', backup: job.backup, run: job.run });
     if (claimed.rival !== null) throw rivalRestore(stream, claimed.rival);

@@ -246,7 +246,7 @@ async function fillQueue(job: RestoreJob, queue: SavedQueue): Promise<void> {
     );
   if (held < position && !queue.name.startsWith('amq.'))
     reporter.note(
-      `${describeQueue(queue)} already received ${position} of these messages in an earlier restore, and now has ${held}. To restore all of them again, delete the queue first`,
+      `the backup has messages for ${describeQueue(queue)}. The queue already received ${position} of these messages in an earlier restore, and now has ${held}. Those ${position} messages are skipped. To restore them again, delete the queue first`,
     );
   await loadMessages(job, nameOf(id, queue), queue.messages, position);
   await restorePublishers(job, queue);

@@ -47,7 +47,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
 }
 
 const notGiven = ({ name }: Survivor): string =>
-  `${name} did not provide its replica: keep that node's data, and run the command again`;
+  `${name} did not provide its replica of the data: do not delete that node's data directory, and run the command again`;
 
 class JoinedSource implements Source {
   readonly #all: readonly Survivor[];
@@ -176,19 +176,19 @@ class JoinedSource implements Source {
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
           doubts.push(
-            `${describeQueue(row)} is newer than every surviving replica of the Raft group that stored it, so its messages may be missing`,
+            `${describeQueue(row)} is newer than every surviving replica of its Raft group (no replica has recorded its creation), so its messages may be missing`,
           );
     }
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
         doubts.push(
-          `no node has the offset of ${describe(row.component, row)}: if the source is a stream on the remote broker, set x-stream-offset before you resume the ${row.component}`,
+          `no node has the offset of ${describe(row.component, row)}: if the source is a stream on the remote broker, set x-stream-offset to the next offset to read before you resume the ${row.component}`,
         );
     for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `some dead letters and delayed messages may be missing, because they were routed by the older bindings of ${one.name}, which differ from the bindings in this backup. Messages affected: ${count}. To recover these messages, take a separate backup of only ${one.name}, which uses that node's queues and bindings`,
+          `some dead letters and delayed messages may be missing: they were routed by the older bindings of ${one.name}, but this backup uses the newer queues and bindings of another node. Messages affected: ${count}. To recover these messages, take a separate backup of only ${one.name}, which uses that node's queues and bindings`,
         );
     }
     return doubts;

@@ -168,7 +168,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
   for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
     missing.push(
-      `only backup ${base.id} contains ${describeQueue(row)}: restore it from backup ${base.id}, unless it was deleted on purpose`,
+      `only backup ${base.id} contains ${describeQueue(row)}, which is missing from the surviving nodes and from the new backup: restore it from backup ${base.id}, unless it was deleted on purpose`,
     );
   for (const row of queueRows)
     if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not finished`);
@@ -232,7 +232,7 @@ async function copyStreams(
     const savedEnd = earlier.at(-1)?.end ?? 0;
     if (isOfRescue && savedEnd > next)
       missing.push(
-        `the surviving copy of ${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: to get the newer records, restore the stream from backup ${base.id}`,
+        `an earlier backup has newer records than the surviving nodes. The surviving copy of ${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: to get the newer records, restore the stream from backup ${base.id}`,
       );
     streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };
@@ -245,5 +245,5 @@ function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
   const open = aborted.filter(([, , last]) => last === next).length;
   return open === 0
     ? []
-    : [`open transactions in ${what} are not in the backup, although their commits may have been confirmed: ${open}`];
+    : [`open transactions in ${what} are not in the backup, although their commits may have been confirmed to the producers before the outage. Transactions affected: ${open}`];
 }
