@@ -157,7 +157,7 @@ async function verify({ store, key, reporter }: Session, manifest: Manifest) {
     return { manifest, damage: await findDamage(store, thingsOf(contents), reporter), missing: contents.missing };
   } catch (error) {
     if (!(error instanceof Damage)) throw error;
-    return { manifest, damage: [`the backup's table of contents: ${error.message}`], missing: [] };
+    return { manifest, damage: [`the backup's table of contents is damaged: ${error.message}`], missing: [] };
   }
 }
 

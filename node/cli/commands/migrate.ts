@@ -271,7 +271,7 @@ class Migration {
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
     return missed.map(
       (queue) =>
-        `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue list`,
+        `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue list, but may still exist. Waiting to see if it reappears`,
     );
   }
 
@@ -286,7 +286,7 @@ class Migration {
     for (const [queue, problem] of problems) this.#noteOnce(`${labelOf(queue)}: ${problem}`);
     return [...survey.waiting].map(
       ([queue, ready]) =>
-        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the source broker did not deliver these messages to this command'}`,
+        `${labelOf(queue)}: ${countOf(ready, 'message')}: ${problems.get(queue) ?? this.#moves.blocked.get(labelOf(queue))?.reason ?? 'the source broker reported these messages as ready, but did not deliver them. Check the queue on the source broker'}`,
     );
   }
 

@@ -11,7 +11,7 @@ async function show(call: Call): Promise<number> {
   const { printer, isJson, words } = call;
   const status = await (await call.api()).read<Redrive>(pathFor(call));
   const { state, total, moved, on_their_way: departing = 0 } = status;
-  const late = departing === 0 ? '' : `, ${departing} of them still in transit`;
+  const late = departing === 0 ? '' : `, ${departing} of them still in transit to the destination queue`;
   if (isJson) printer.json(status);
   else
     printer.line(

@@ -113,7 +113,7 @@ async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string |
 function wishOf(call: Call): Wish | null {
   const [scope, as] = [scopeOf(call), call.given.text('as')];
   if (as === undefined) return scope;
-  if (as === '') throw usageError('a name is empty. Check for an unset shell variable');
+  if (as === '') throw usageError('--as is empty. Check for an unset shell variable');
   if (as.startsWith('amq.')) throw usageError(`--as ${as}: names that begin with amq. are reserved`);
   if (scope === null || isVhost(scope)) throw usageError('--as requires --topic or --queue');
   return { ...scope, as };
