@@ -42,7 +42,7 @@ export function namelessLogin(
 ): Credentials | BrokerError {
   if (certificate !== null && certificateName !== null)
     return { user: nameIn(certificate, certificateName), password: null, mechanism: 'EXTERNAL' };
-  if (!allowsAnonymous) return new BrokerError('login-refused', `the client sent no user name (${setting})`);
+  if (!allowsAnonymous) return new BrokerError('login-refused', `the client sent no user name, and ${setting} is off`);
   return { ...guest, ...anonymous };
 }
 

@@ -512,7 +512,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // The successor waits only so long, and the will must come before it.
     if (this.isAlive)
       this.after(this.service.options.takeoverMilliseconds / 2, () =>
-        this.#giveUp('a new connection is waiting to take over the session (takeover.milliseconds)'),
+        this.#giveUp('the client reconnected, and they were not processed within half of takeover.milliseconds'),
       );
   }
 
