@@ -33,10 +33,10 @@ Runs a complete cluster on this machine until you press Ctrl-C. Nodes that crash
   --data DIR     the data directory; default: ./data
   --ephemeral    stores the data in a temporary directory that is deleted on exit
   --port PORT    the AMQP port of the first node; default: 5672. Node i uses PORT+i-1 for AMQP, PORT+${httpPortOffset}+i-1 for HTTP
-                 and PORT+${peerPortOffset}+i-1 for traffic between nodes. Other default ports, such as 9092 for Kafka, shift by
-                 the same amount as PORT. MQTT ports start at 1883, STOMP at 61613 and Redis at 6379. If you change
-                 PORT, they start at PORT+16000, PORT+13000 and PORT+7000.
-                 0 picks free ports, and prefers the ports last used with this data directory.
+                 and PORT+${peerPortOffset}+i-1 for traffic between nodes. The first node uses 1883 for MQTT, 61613 for STOMP
+                 and 6379 for Redis; if PORT is not 5672, it uses PORT+16000, PORT+13000 and PORT+7000, respectively.
+                 Other default ports, such as 9092 for Kafka, are shifted by PORT-5672.
+                 --port 0 picks free ports, and prefers the ports last used with this data directory.
   --json         prints the addresses as one line of JSON when the cluster is ready; other output goes to standard error
 
 In a terminal, press k to kill the node that leads the most Raft groups (kill -9; the node restarts), p to cut that node

@@ -82,8 +82,10 @@ function recordNewPort(
   // Further processes find their cluster by the addresses that they stored when they joined.
   if (nodes.some(({ config }) => processesWithData(config.dataFolder).length > 0)) {
     const way =
-      former === null ? 'use the same --port as when the nodes last ran' : `free the ports of --port ${former}`;
-    return `--port 0: the nodes in ${dataFolder} have several processes and cannot change their ports; ${way}`;
+      former === null
+        ? 'use the same --port as when the nodes last ran'
+        : `free the ports of --port ${former}, which the nodes used before, by stopping any program that now uses those ports`;
+    return `--port 0: the nodes in ${dataFolder} have run with node.processes above 1, so they cannot change their ports; ${way}`;
   }
   try {
     replaceFile(dataFolder, portFile, `${port}\n`);
