@@ -38,7 +38,7 @@ const searching = (about: string) => ({
   otherForms: { parameters: ['columns'], plain: SearchStep },
 });
 
-const matchId = f.matching(/^\d{1,15}-\d{1,15}-\d{1,5}$/, 'must be the id of a match, such as "12-345-0"');
+const matchId = f.matching(/^\d{1,15}-\d{1,15}-\d{1,5}$/, 'must be the id of a search result, such as "12-345-0"');
 const replayBody = f.exactObject({
   ids: f.list(matchId, 1, replayedMax, 'ids from a search'),
   to: f.nullish(
@@ -179,7 +179,7 @@ async function replay(
   const ids = [...new Map(given.map(readId).map((id) => [idText(id), id])).values()];
   const { name } = context.queue(vhost, path);
   if (to !== null) context.queue(vhost, to);
-  if (to === name) throw badRequest(`the messages are already in queue '${name}'`);
+  if (to === name) throw badRequest(`the messages are already in queue '${name}': choose another destination`);
   const targetOf = (message: StoredMessage) => {
     const target = to ?? originOf(message);
     return target !== null && context.admin.metadata.queue(vhost, target) !== undefined ? target : null;
@@ -190,7 +190,7 @@ async function replay(
     'no target':
       'the message has no source queue to be sent back to, because it was not dead-lettered from another queue or the source queue was deleted: specify a destination queue',
     'not taken':
-      'the message could not be removed from the queue. It may be unacked, another message in its ordered group may be unacked, or too many delayed messages may be ahead of it',
+      'the message could not be removed from the queue. It may be unacked, another message in its ordered group (same x-group-id) may be unacked, or too many delayed messages may be ahead of it',
   };
   return ok({
     moved: ids.filter((id) => outcomes.get(id) === 'moved').map(idText),

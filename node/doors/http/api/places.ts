@@ -21,7 +21,7 @@ export function readPlace(text: string, what: string, words: string): Place {
 export function timeHint(offset: number): string | null {
   const time = epochOf(offset);
   if (time !== null)
-    return `If you meant the time ${new Date(time).toISOString()}, write it in that form or as @${offset}`;
+    return `If you meant the time ${new Date(time).toISOString()}, write it as shown, or as the Unix timestamp @${offset}`;
   const day = /^(20\d\d)(\d\d)(\d\d)$/.exec(`${offset}`)?.slice(1).join('-');
   return day !== undefined && typeof readTime(day, 0) === 'number'
     ? `If you meant the date ${day}, write it in that form`

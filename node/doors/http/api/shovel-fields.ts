@@ -186,7 +186,7 @@ function limitProblem(definition: ShovelDefinition): string | null {
   }
   const { limit, from } = shovelTerms({ ...definition, serial: '' });
   if (from !== null && limit !== 'never' && offsetArgument in (definition['src-consumer-args'] ?? {}))
-    return `src-delete-after cannot be used when the source is a stream on another broker (${offsetArgument} is set): remove it`;
+    return `src-delete-after cannot be used when the source is a stream on another broker (${offsetArgument} is set): remove src-delete-after`;
   return loopProblem(definition);
 }
 

@@ -179,7 +179,7 @@ function consumerProblem(table: Arguments, isOfStream: boolean | null): string |
   if (isOfStream === true && 'x-priority' in table) return 'x-priority does not apply to streams; remove it';
   if (isOfStream === false && offsetArgument in table) return `${offsetArgument} applies only to streams; remove it`;
   if (checkInteger(priority) !== null) return 'x-priority must be a whole number';
-  if (checkCount(timeout) !== null) return 'x-consumer-timeout must be a whole number of 0 or more';
+  if (checkCount(timeout) !== null) return 'x-consumer-timeout must be a whole number of 0 or more (milliseconds)';
   if (readOffset(offset, 0) === null) return `${offsetArgument} must be ${offsetsAllowed}`;
   const filter = readFilter(table);
   return typeof filter === 'string' ? filter : null;
