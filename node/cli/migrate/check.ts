@@ -157,7 +157,7 @@ class Check {
         });
       return;
     }
-    this.moves.push(`the settings in ${file}: start each node with --config`);
+    this.moves.push(`the settings in ${file}, if you start each Warren node with --config ${file}`);
     this.#settings = result.config.settings;
     for (const { text, details } of result.notes)
       for (const line of (details.keys as readonly string[] | undefined)?.map((keys) => `Warren ignores ${keys}`) ?? [
