@@ -193,7 +193,7 @@ class Restorer {
     const reason =
       code === ResultCode.notFound
         ? 'its source or destination does not exist in this cluster'
-        : 'the exchange has a different type in this cluster';
+        : 'its source exchange has a different type in this cluster than in the backup';
     this.notes.push(`the binding from '${row.source}' to '${row.destination.name}' was skipped, because ${reason}`);
   }
 

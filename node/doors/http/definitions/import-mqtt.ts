@@ -63,15 +63,15 @@ export class MqttPlan {
     const warnings: string[] = [];
     if (this.#sparkplug.length > 0)
       warnings.push(
-        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. For each of these bindings of amq.topic, the import added a copy whose key has / in the version prefix, as in spBv1/0: ${named(this.#sparkplug)}`,
+        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. To match these keys, the import added a copy of each Sparkplug binding of amq.topic, with a prefix such as spBv1/0. The original bindings are: ${named(this.#sparkplug)}`,
       );
     const bindings =
       this.#ambiguous.length > 0
-        ? `. Also write each dot as / in these bindings of amq.topic: ${named(this.#ambiguous)}`
+        ? `. Also check the following bindings of amq.topic, and write / in the key where the MQTT topic has a dot: ${named(this.#ambiguous)}`
         : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
-        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write each dot as [./] in topic permissions, and as / in the routing keys that AMQP publishers use${bindings}`,
+        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. Where an MQTT topic has a dot, write [./] in topic permissions, and / in the routing keys that AMQP publishers use${bindings}`,
       );
     return warnings;
   }

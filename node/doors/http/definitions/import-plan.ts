@@ -408,7 +408,7 @@ export class ImportPlan {
     const before = this.#exchanges.get(key);
     if (before == null) this.#exchanges.set(key, null);
     if (name.startsWith('amq.')) {
-      this.leftOut.push(`${what}: '${name}' is a built-in RabbitMQ exchange`);
+      this.leftOut.push(`${what}: '${name}' is a built-in RabbitMQ exchange that Warren does not have`);
       return;
     }
     const wanted = restored(

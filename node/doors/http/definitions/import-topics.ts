@@ -264,7 +264,8 @@ export class TopicPlan {
     throwIfAny(invalidSettings(this.#metadata, settings));
     const isPlain = streams[0]!.name === name;
     const owner = isPlain ? this.#metadata.topics.partitionOf(this.#metadata.queue(vhost, name)?.uid ?? 0) : undefined;
-    if (owner !== undefined) throw new Unsupported(`stream '${name}' is a partition of topic '${owner.topic}'`);
+    if (owner !== undefined)
+      throw new Unsupported(`stream '${name}' is a partition of topic '${owner.topic}' and cannot be its own topic`);
     const hasStreams = streams.some((stream) => this.#metadata.queue(vhost, `${stream.name}`) !== undefined);
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;
