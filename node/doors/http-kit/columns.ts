@@ -18,7 +18,7 @@ export function readColumns(text: string | null, most: number): Columns {
   if (text === null) return null;
   const names = [...new Set(text.split(','))];
   if (names.length > most)
-    throw badRequest(`columns has ${names.length} different names, but the limit is ${most} (http.columns.max)`);
+    throw badRequest(`'columns' lists ${names.length} different names, but the limit is ${most} (http.columns.max)`);
   const isWithinAnother = (name: string) => names.some((other) => name[other.length] === '.' && name.startsWith(other));
   return names.filter((name) => !isWithinAnother(name)).map(columnOf);
 }

@@ -118,7 +118,7 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const resume = (bindings: readonly Binding[]) => {
     if (isSharedQueue(link, name) !== subscription.isShared)
       throw inUse(
-        `the subscription in queue '${name}' is ${subscription.isShared ? 'not ' : ''}shared: unsubscribe first, or choose another name`,
+        `shared and unshared subscriptions cannot have the same name, and the existing subscription in queue '${name}' is ${subscription.isShared ? 'not ' : ''}shared: unsubscribe first, or choose another name`,
       );
     const own = bindings.filter(isMarked);
     if (own.length === 0 || own.some((one) => isSame(one, binding))) return bind();
@@ -158,7 +158,7 @@ export function findSubscription(
     backend.checkQueue(
       name,
       link.step(({ consumers }) => {
-        if (consumers > 0) throw inUse(`the subscription in queue '${name}' has consumers: close them first`);
+        if (consumers > 0) throw inUse(`cannot unsubscribe or resume: queue '${name}' has consumers; close them first`);
         next(name, subscription);
       }),
     );

@@ -112,7 +112,7 @@ export function bindingRoutes(context: Context): Route[] {
             bodyName: 'binding',
             answers: { 201: null },
             answerHeaders: {
-              location: 'The relative URL of the new binding, which consists of its destination and its key.',
+              location: 'The relative URL of the new binding, in the form `DESTINATION/PROPERTIES_KEY`.',
             },
           },
           async (request, { vhost, source, name }) => {

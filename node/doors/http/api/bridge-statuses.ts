@@ -124,7 +124,7 @@ function findStanding(
   const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =
     leader === 0
-      ? 'waiting for its queue to have a leader'
+      ? 'cannot run until a leader is elected for its local queue'
       : `node ${nameOf(leader)} should be running it, but ${fault}`;
   return { state: 'unknown', reason, hint };
 }

@@ -64,7 +64,7 @@ const readLocalUris = (uris: readonly unknown[], user: unknown, what: string): s
       throw badRequest(`${what} refers to more than one vhost: use the same vhost in all URIs`);
     if ((local.user ?? user) !== user)
       throw badRequest(
-        `${what} contains a different user name than the shovel or upstream is configured to run as: remove the user name from the URI`,
+        `${what} contains a different user name than the 'user' field of the shovel or upstream: remove the user name from the URI`,
       );
     return withQueryPassword(uri as string, '').replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@');
   });

@@ -351,7 +351,7 @@ async function offsetOf(topics: BrokerTopics, place: TopicPartition, target: Tar
     (resolve) => void topics.findTime(place, { ...state, next: stable }, target.time, resolve),
   );
   if (found === null)
-    throw new BrokerError('unavailable', `the search in stream '${place.stream}' took too long: try again`);
+    throw new BrokerError('unavailable', `the timestamp search in stream '${place.stream}' took too long: try again`);
   if (found === 'none') return stable;
   return found.lostFrom === undefined ? found.offset : found.lostFrom;
 }

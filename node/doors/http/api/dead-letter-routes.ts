@@ -88,7 +88,7 @@ export function deadLetterRoutes(context: Context): Route[] {
         const { count, to, from_queue: from, reason } = await request.body();
         const { name } = context.queue(vhost, queue);
         if (to !== undefined) context.queue(vhost, asText(to));
-        if (to === name) throw badRequest(`the messages are already in queue '${name}'`);
+        if (to === name) throw badRequest(`the messages are already in queue '${name}': set 'to' to another queue`);
         const targetOf = (message: StoredMessage): string | null => {
           const death = deathOf(message);
           // A dead letter of SQS has no `x-death`.
