@@ -42,6 +42,6 @@ function Definitions() {
   };
   return html`<h1>Definitions</h1><div class="panel pad stack">
     <p>A definitions file contains all virtual hosts, users, permissions and policies, and all durable queues, exchanges and bindings. It contains no messages. RabbitMQ can also import the file.</p>
-    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> Include the secrets of pushes, shovels and federation upstreams (needed for a backup)</label>
+    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> Include the secrets of pushes (webhooks), shovels and federation upstreams (needed for a backup)</label>
     <div class="tools"><button class="btn first" disabled=${why !== undefined} title=${why} onClick=${() => doNow(save)}>Download definitions</button><button class="btn" disabled=${why !== undefined} title=${why} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
 }

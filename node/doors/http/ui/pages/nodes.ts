@@ -133,12 +133,12 @@ const command = (text: string) => html`<pre class="box">${text}</pre>`;
 const nothing = async () => null;
 
 function addNode(): void {
-  const text = html`<p>Run this command on a machine where Warren is installed. Its output shows how to start the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
+  const text = html`<p>Run this command on a machine where Warren is installed. NAME is the new node's name, and HOST:PORT is the HTTP address of any running node. The output shows how to start the new node:</p>${command('npx warren cluster join NAME --http HOST:PORT')}`;
   ask({ title: 'Add node', text, button: 'Close', run: nothing });
 }
 
 function replaceNode(name: string): void {
-  const text = html`<p>If the data of ${name} is intact, restart the node. It will catch up automatically. If the disk of the node is lost, run the following command. Its output shows how to start a replacement node:</p>
+  const text = html`<p>If the data of ${name} is intact, restart the node. It will catch up automatically. If the disk of the node is lost, run the following command. HOST:PORT is the HTTP address of any running node. The output shows how to start a replacement node:</p>
     ${command(`npx warren cluster replace ${name} --http HOST:PORT`)}`;
   ask({ title: `Replace ${name}`, text, button: 'Close', run: nothing });
 }
