@@ -45,7 +45,7 @@ export type MqttSession = Shape<typeof MqttSession>;
 export const ImportedRetained = v.object({
   payload: about(
     text,
-    'The payload of the retained message, in base64. Empty if no retained message was imported from another broker for this MQTT topic.',
+    'The payload of the retained message that was imported from another broker, in base64. Empty if the MQTT topic has no retained message, or if a client published its retained message in this cluster.',
   ),
 });
 export type ImportedRetained = Shape<typeof ImportedRetained>;

@@ -168,7 +168,7 @@ export const Exchange = v.object({
   ...declared,
   internal: flag,
   message_stats: Counts,
-  topic: v.optional(about(text, 'The topic whose partitions are bound to this exchange.')),
+  topic: v.optional(about(text, 'The partitioned topic (as in Kafka) that this exchange routes messages to.')),
 });
 export type Exchange = Shape<typeof Exchange>;
 
@@ -199,7 +199,7 @@ export const DeadLetters = v.object({
   ),
   first: about(
     number,
-    'The time when the first of these messages was dead-lettered, in milliseconds since the Unix epoch.',
+    'The earliest time when a message counted in `messages` was dead-lettered, in milliseconds since the Unix epoch.',
   ),
   last: number,
   looked_at: integer,

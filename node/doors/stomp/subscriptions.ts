@@ -272,7 +272,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. To change the subscription, reconnect. This connection had to wait for another client to release a subscription name, so it can no longer change subscriptions`;
+      const text = `the subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. To change the subscription, reconnect. A SUBSCRIBE on this connection waited for a durable subscription that was in use, and Warren allows no topic or selector changes on a connection after that wait`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));
