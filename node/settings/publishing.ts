@@ -44,7 +44,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'When a client subscribes, for example over MQTT, the node waits for a response from the other Warren processes in the cluster. This is the maximum wait for an unresponsive process.',
+    'Before a new subscription (for example, over MQTT) starts, the node waits for the other Warren processes in the cluster to forward the messages that were already published. This is the maximum wait for an unresponsive process.',
   ),
   'broadcast.backlog.max': integer(
     100_000,

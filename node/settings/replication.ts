@@ -95,7 +95,7 @@ export const replicationSettings = {
     32 * MiB,
     64 * KiB,
     16 * GiB,
-    'The rate at which existing data is copied to a new replica, in addition to the new writes that the replica receives.',
+    'The maximum rate, in bytes per second, at which existing data is copied to a new replica. New writes do not count toward this limit.',
   ),
   'snapshot.every.bytes': bytes(
     64 * MiB,

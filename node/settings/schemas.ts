@@ -31,6 +31,6 @@ export const schemaSettings = {
     256,
     /^.+$/,
     'virtual host names, separated by commas',
-    'Users who can read from these virtual hosts may see all schemas in the schema registry. If empty, only users who can see every virtual host may see the schemas.',
+    'Users who can read a queue or topic in any of these virtual hosts may see all schemas in the schema registry. The web UI then decodes records only in these virtual hosts. If empty, only users who can see every virtual host may see the schemas.',
   ),
 } as const satisfies Table;

@@ -76,7 +76,7 @@ export const stompSettings = {
     32,
     1,
     1_000,
-    'Limits the subscriptions of one STOMP connection that use the same topic or overlapping wildcard patterns. Up to this many of these subscriptions receive messages directly, without a queue. Each further subscription gets its own queue.',
+    'The maximum number of overlapping subscriptions per STOMP connection that receive messages directly, without a queue. Subscriptions overlap if they use the same topic or overlapping wildcard patterns. Above the limit, each new overlapping subscription gets its own queue.',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'The maximum number of destinations in one STOMP frame.'),
   'stomp.browse.messages.max': integer(

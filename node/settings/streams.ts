@@ -50,7 +50,7 @@ export const streamSettings = {
     32 * MiB,
     1 * MiB,
     1 * GiB,
-    'Stream records stay in the Raft log until they are moved into a segment file. Meanwhile, the log cannot discard any newer entries, such as Redis consumer group reads. When the entries that are not records reach this total size, the node moves the records early so that the log can shrink.',
+    'Stream records stay in the Raft log until they are moved into a segment file. Until then, the log must also keep the other entries written after those records, such as updates to Redis consumer groups. When these other entries reach this total size, the node moves the records early so that the log can shrink.',
   ),
   'streams.links.bytes.min': bytes(
     1 * MiB,

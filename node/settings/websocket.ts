@@ -3,7 +3,7 @@
 import { bytes, GiB, hosts, integer, KiB, list, MiB, type Table } from './spec.ts';
 
 const protocols = (value: string[], doc: string) =>
-  list(value, 8, /^(mqtt|stomp)$/, 'mqtt, stomp, both (separated by a comma), or empty', doc);
+  list(value, 8, /^(mqtt|stomp)$/, 'protocol names (mqtt or stomp), separated by commas, or an empty value for none', doc);
 
 export const webSocketSettings = {
   'websocket.http.protocols': protocols(
@@ -51,7 +51,7 @@ export const webSocketSettings = {
     64,
     /^[^\0]{1,255}$/,
     'user names, separated by commas',
-    'The users that untrusted web pages cannot log in as, in addition to the users in loopback.users. A web page is trusted only if it is served by the node or its origin is listed in websocket.origins. WebSocket clients that are not browsers are not restricted. These users also cannot log in over HTTP through a public host name.',
+    'The users that untrusted web pages cannot log in as, in addition to the users in loopback.users. A web page is trusted only if it is served by the node or its origin is listed in websocket.origins. WebSocket clients that are not browsers are not restricted. These users also cannot log in over HTTP through a public host name: the host in the URL must be localhost, an IP address, a name without dots, or a name that ends in .internal or .local.',
   ),
   'websocket.message.bytes.max': bytes(
     32 * MiB,
