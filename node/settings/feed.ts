@@ -20,7 +20,7 @@ export const feedSettings = {
     1000,
     10,
     600_000,
-    'When a node reads a queue from a remote replica that makes no progress for this long, it switches to another replica.',
+    'A node that reads a queue from a remote replica switches to another replica if the current replica applies no Raft log entries for this long while writes from the node are pending.',
   ),
   'feed.wait.milliseconds': integer(
     1000,

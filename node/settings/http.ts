@@ -167,19 +167,19 @@ export const httpSettings = {
     250,
     1,
     10_000,
-    'A message search over HTTP runs in steps. This is the time limit for one step.',
+    'An HTTP request that searches for messages returns its results after about this much time. The client continues the search with the cursor in the response.',
   ),
   'http.find.messages.max': integer(
     100_000,
     1,
     10_000_000,
-    'A message search over HTTP runs in steps. This is the maximum number of messages that one step examines.',
+    'An HTTP request that searches for messages returns its results after examining this many messages. The client continues the search with the cursor in the response.',
   ),
   'http.find.bytes.max': bytes(
     1 * MiB,
     1 * KiB,
     64 * MiB,
-    'A message search over HTTP runs in steps. A step ends when the messages that it has found reach this total size.',
+    'An HTTP request that searches for messages returns its results when the matching messages reach this total size. The client continues the search with the cursor in the response.',
   ),
   'http.import.partitions.max': integer(
     200_000,

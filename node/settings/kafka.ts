@@ -32,7 +32,7 @@ export const kafkaSettings = {
       9092,
       0,
       65535,
-      'The port for Kafka clients without TLS; 0 disables the port. Unless you set this port explicitly, it is also disabled when port 9092 is in use or amqp.port is 0.',
+      'The port for Kafka clients without TLS; 0 disables the port. If kafka.port is not set, the node listens on port 9092, unless that port is in use or amqp.port is 0.',
     ),
   ),
   'kafka.address': common(
@@ -168,7 +168,7 @@ export const kafkaSettings = {
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'Limits the total size of the Kafka consumer groups that one process coordinates. Only groups with group.protocol=consumer are counted. Each partition counts as 32 bytes toward the limit, but uses up to 2 KiB of memory.',
+    'The maximum total stored size of the Kafka consumer groups with group.protocol=consumer that one process coordinates. Each subscribed partition adds 32 bytes to this size. Memory use is higher: up to 2 KiB per partition.',
   ),
   'kafka.group.pattern.size.max': integer(
     2_000,

@@ -121,6 +121,6 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for messages that wait for slow MQTT clients with clean sessions. A large message body counts once, even if several clients wait for it. Above the limit, the backlog of each client is capped at mqtt.write.buffer.bytes. For QoS 0 messages, the cap already applies at three quarters of the memory limit.',
+    'The memory limit per process for messages that wait for slow MQTT clients with clean sessions. A large message body counts once, even if several clients wait for it. When memory use exceeds this limit (75% of it for QoS 0 messages), the backlog allowed per client drops from mqtt.subscriber.bytes.max to mqtt.write.buffer.bytes.',
   ),
 } as const satisfies Table;
