@@ -124,7 +124,7 @@ export function migrationNotesOf(there: Definitions, here: Definitions, vhost: s
     ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(notesOfBridge),
     ...differentDefinitions({ vhosts }, here, vhost, '').map((what) => ({
       what,
-      step: 'Change the default queue type in Warren now, or Warren will reject clients that declare a queue without a type.',
+      step: 'Set the default queue type of this virtual host in Warren to the same value as on the source broker now. Otherwise, Warren will reject clients that declare a queue without a type.',
     })),
   ];
 }

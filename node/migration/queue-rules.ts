@@ -151,7 +151,7 @@ export function obstacleOf(queue: QueueRow, consumers: number): string | null {
   // A cancelled consumer may still return older messages. A quorum queue counts it as a consumer until then, and the list has late numbers for that type.
   if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0)
     return 'a client of the source broker has older unacked messages: the remaining messages will move after the client settles them';
-  return isPolicyKnown(queue) ? null : 'the management API does not report the policy of the queue';
+  return isPolicyKnown(queue) ? null : "the source broker's management API does not report the queue's policy";
 }
 
 /** Returns how many failures the migration may cause for one message. The rest of the limit is for failures that the message had before. */

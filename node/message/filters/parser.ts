@@ -51,14 +51,14 @@ const units = {
   fields: 'field references; use IN to compare one field with several values',
   pairs: 'comparisons of two properties with = or <>; use fewer',
   searches:
-    "searches in LIKE patterns; use fewer or shorter patterns (every 32 bytes between a pattern's first and last % count as one search)",
+    "substring searches in LIKE patterns; use fewer or shorter patterns. A pattern needs one search per 32 bytes between its first and last %",
 } as const;
 
 /** The problem of an operand that does not have this type. A field may have any type. */
 const typeProblems = {
   condition: 'expected a condition; use this value in a comparison',
   number: 'expected a number or a property; strings and conditions can only be compared with = and <>',
-  field: 'expected only a property before IN',
+  field: 'expected only a property name before IN, not a literal or an expression',
 } as const;
 
 /** Throws a FilterError. `depthMax` counts parentheses, NOT and repeated signs. */
@@ -116,7 +116,7 @@ class Parser<V> {
     const isNegated = this.#take('NOT');
     let tree = operand;
     if (isNullTest) {
-      if (meaning.kind !== 'field' || meaning.field !== operand) this.#fail('expected only a field before IS', at);
+      if (meaning.kind !== 'field' || meaning.field !== operand) this.#fail('expected only a field name before IS, not a literal or an expression', at);
       this.#expect('NULL');
       tree = { kind: 'IS NULL', operand };
     } else if (this.#take('BETWEEN')) return this.#between(this.#check('number', at, operand), isNegated);
