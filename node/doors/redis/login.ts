@@ -145,13 +145,13 @@ export class Login implements ClientLogin {
     if (database >= databaseCount && keySuffix !== '')
       return new BrokerError(
         'not-allowed',
-        `database ${database} does not exist for user '${principal.user}': send SELECT 0 first`,
+        `the selected database ${database} does not exist for user '${principal.user}': send SELECT 0, then log in again`,
       );
     const hidden = vhost === home ? null : this.#owner.host.broker.queueOfDatabase(home, database);
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `database ${database} maps to vhost '${vhost}', but already has keys in vhost '${home}', such as queue '${hidden}'. Switching vhosts would hide these keys. Delete either vhost '${vhost}' or the keys`,
+        `database ${database} maps to vhost '${vhost}', but already has keys in vhost '${home}', such as queue '${hidden}'. Clients would no longer see these keys. Delete either vhost '${vhost}' or the database's keys in vhost '${home}'`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

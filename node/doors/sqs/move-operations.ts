@@ -28,7 +28,7 @@ export const moveOperations: { readonly [name: string]: Operation } = {
     );
     const task = await redriveOf(context, queue);
     if (task === null)
-      throw new SqsError('ServiceUnavailable', 'The move task was started, but the source queue is not responding.');
+      throw new SqsError('ServiceUnavailable', 'Move task started; its status is unknown. Call ListMessageMoveTasks.');
     return { TaskHandle: handleOf(queue, task) };
   },
 

@@ -66,7 +66,7 @@ const reading = (isOfGroup: boolean): Command => ({
     });
     const keys = sources.map(({ key }) => key);
     if (keys.length - new Set(keys).size > repeatsMax)
-      throw new Refusal('ERR the command has too many duplicate stream keys');
+      throw new Refusal('ERR the command has too many duplicate stream keys: list each key once');
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
     const plan: Plan = (earlier) =>

@@ -26,7 +26,7 @@ export function queueFor(
   if (named === null) throw invalidParameter(`${field}: the value must be the QueueArn attribute of a queue`);
   if (named.vhost !== topic.vhost)
     throw invalidParameter(
-      `${field}: the queue and the topic are in different accounts. Use a shovel to move messages between virtual hosts`,
+      `${field}: the queue and the topic are in different accounts (virtual hosts). Use a shovel to move messages between virtual hosts`,
     );
   rights.check(principal, 'write', named);
   const queue = queues.lookUp(named);

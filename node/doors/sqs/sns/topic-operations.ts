@@ -212,7 +212,7 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
   const isFifo = topic.endsWith('.fifo');
   if (isFifo !== (attributes.FifoTopic === 'true'))
     throw invalidParameter(
-      'Fifo Topic names must end with .fifo, and the FifoTopic attribute must be true for FIFO topics only',
+      'Fifo Topic names must end with .fifo. Set the FifoTopic attribute to true if, and only if, the name ends with .fifo',
     );
   for (const [name, text] of Object.entries(attributes)) {
     // An earlier release has stored any text for these.
