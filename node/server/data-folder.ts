@@ -244,7 +244,7 @@ function inspect(path: string): Found | string {
   if (!names.includes('identity')) {
     const foreign = names.find((name) => !harmlessPattern.test(name));
     if (foreign !== undefined) {
-      return `data directory ${path}: has no identity file and is not empty ("${foreign}"): it is either damaged or not a Warren data directory`;
+      return `data directory ${path}: has no identity file and is not empty ("${foreign}"): a directory with this entry but no identity file is either damaged or not a Warren data directory`;
     }
     return { identity: null, owner: livingOwner(path) };
   }

@@ -499,7 +499,7 @@ class Parts implements NodeParts {
     if (this.#cluster === null) return 'there is no cluster yet';
     const name = this.#cluster.metadata.member(node)?.name ?? '';
     if (nodeOfProcess(name) !== name)
-      return `${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}: specify the node name to remove the whole node, or lower its node.processes setting`;
+      return `cluster member ${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}: specify the node name to remove the whole node, or lower its node.processes setting`;
     return this.#cluster.leave(node, isForced);
   }
 

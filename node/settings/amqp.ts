@@ -64,7 +64,7 @@ export const amqpSettings = {
   'amqp.failover.list': choice(
     'auto',
     ['auto', 'on', 'off'],
-    'Whether the node sends JMS clients the addresses of the other nodes for failover. With auto, a client receives the list only if it connected with the same host name that the other nodes use to reach this node (not through a load balancer, for example).',
+    'Whether the node sends JMS clients the addresses of the other nodes for failover. With auto, only clients that connect directly receive the list: the host name that the client used must match the host name by which the cluster knows this node. Clients behind a load balancer, for example, receive no list.',
   ),
   'amqp.connections.max': integer(20_000, 1, 1_000_000, 'The maximum number of AMQP connections to this node.'),
   'amqp.frame.bytes.max': bytes(
@@ -212,7 +212,7 @@ export const amqpSettings = {
     1000,
     100,
     100_000,
-    'The approximate time that a process spends evaluating message selectors before it switches to other work. If the other work takes longer, the process spends up to 8 times as long on selectors.',
+    'The approximate time that a process spends evaluating message selectors before it switches to other work. On a busy process, this time slice grows with the time spent on other work, up to 8 times this value.',
   ),
   'selector.readers.max': integer(
     4,

@@ -8,7 +8,7 @@ export const availabilitySettings = {
     1000,
     100,
     600_000,
-    'After a node has been unresponsive for this long, it is sent no new messages until it responds again.',
+    'After a node has been unresponsive for this long, queues deliver no new messages to the consumers on that node until the node responds again.',
   ),
   'node.dead.milliseconds': integer(
     5000,
@@ -38,7 +38,7 @@ export const availabilitySettings = {
     500,
     10,
     10_000,
-    "The interval between a node's requests for a metadata lease (its time-limited permission to route messages).",
+    "How long a node waits before it retries a request to obtain or renew its metadata lease (its time-limited permission to route messages).",
   ),
   'lease.clock.step.milliseconds': integer(
     500,

@@ -53,7 +53,7 @@ export const bridgeSettings = {
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. Three other memory limits are derived from this value. Read-ahead from streams by shovels and pushes is limited to half the value, but each can always read one message. Message bodies over 256 KiB in shovels are limited to half the value. Messages from remote brokers are limited to the full value, split into two equal pools.',
+    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. Other memory limits are derived from this value. Read-ahead from streams by shovels and pushes is limited to half the value, but each shovel or push can always read one message. Message bodies over 256 KiB in shovels are limited to half the value. Messages from remote brokers are limited to half the value. When that memory is full, a reserve of the same size accepts one message per shovel or federation link.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
@@ -125,7 +125,7 @@ export const bridgeSettings = {
     4,
     1,
     1_024,
-    'The maximum number of concurrent reads by all shovels in a process. Each read can return a message of any size.',
+    'The maximum number of shovels in a process that can read from their local source queues concurrently. This limits memory use, because the size of a message is unknown until it has been read.',
   ),
   'bridges.shovel.circle.steps.max': integer(
     256,
