@@ -100,7 +100,7 @@ const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
   since: firstAt,
   text: 'More queues have discarded unconsumed messages than can be listed here',
   cause: `each Warren process reports only the ${lossesListedMax} queues with the most recent losses`,
-  hint: 'use the metric family queue_balance_metrics to find the other queues',
+  hint: 'to find the other queues, request /metrics/detailed?family=queue_balance_metrics',
 });
 
 function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Metadata): string {

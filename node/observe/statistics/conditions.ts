@@ -78,7 +78,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
   const isUp = (number: number) => !down.some(({ node }) => node === number);
   const members = membersByNode(nodes);
   const nodesDown = [...members].filter(([, all]) => all.every(({ up }) => !up));
-  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, restart a surviving node with the setting cluster.rescue to recover the data that it stores`}`;
+  const network = `check the network between the nodes${nodesDown.length === 0 ? '' : `, and start ${nodesDown.map(([node]) => node).join(', ')}. If the data of the unreachable nodes is permanently lost, restart a surviving node with cluster.rescue set to accept-loss to recover the data that it stores`}`;
   const hasMajority = isFresh || down.length === 0;
   if (!hasMajority)
     found.push({
@@ -123,7 +123,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
         object: { kind: 'node', name: node },
         text: `Process ${process.name} of node ${node} cannot be reached`,
         cause: 'the process has exited or is not responding',
-        hint: `the node restarts the process automatically. Until then, one replica is missing from ${shardCount(heldBy([process]))}. If the problem persists, check the log of ${node}`,
+        hint: `the node restarts the process automatically. Until then, ${shardCount(heldBy([process]))} will each be missing one replica. If the problem persists, check the log of ${node}`,
       });
   for (const [missing, all] of nodesDown) {
     const held = heldBy(all);
@@ -133,7 +133,7 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: { kind: 'node', name: missing },
       text: `Node ${missing} cannot be reached`,
       cause: 'the Warren process has exited, the machine is down, or the network connection has failed',
-      hint: `start ${missing} if it is not running. Until the node is back, one replica is missing from ${shardCount(held)}. If the node is permanently lost, replace it with a new node. Also replace the node if it logs "its data directory is an old copy"`,
+      hint: `start ${missing} if it is not running. Until the node is back, ${shardCount(held)} will each be missing one replica. If the node is permanently lost, replace it with a new node. Also replace the node if it logs "its data directory is an old copy"`,
     });
   }
   return found;
@@ -399,7 +399,7 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         hint:
           waitsFor === null
             ? `run \`warren rebuild ${name}\` with --http set to the HTTP address of node ${self}`
-            : `the rebuild will start automatically, but ${waitsFor}`,
+            : `the rebuild will start automatically, but cannot start yet: ${waitsFor}`,
       });
     else if (repairing)
       found.push({
