@@ -33,7 +33,7 @@ export const otherFlags: Flags = {
   timeout: {
     value: 'SECONDS',
     about:
-      'the timeout for AMQP responses. Also limits the wait for a queue that the command cannot empty, and the wait for in-flight messages after Ctrl-C; default: 30',
+      'the timeout for AMQP responses. The command also gives up on a queue that it cannot empty after this time, and waits this long for in-flight messages after Ctrl-C; default: 30',
   },
   'statistics-age': {
     value: 'SECONDS',
@@ -56,6 +56,6 @@ export const endFlags: Flags = {
   },
   'ignore-delivery-limits': {
     about:
-      "migrates a queue even if another failed attempt could exceed the queue's delivery limit and make the source broker drop messages",
+      "migrates a queue even if its messages could then exceed the queue's delivery limit, which makes the source broker drop them. Each interrupted run counts as a failed delivery",
   },
 };

@@ -60,8 +60,8 @@ export function createLimitCheck(
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
-            `many moved messages can expire at the same time, so ${labelOf(own)} may exceed its length limit and ` +
-              'drop some of the dead letters that it receives. Remove the length limit of that queue on both brokers until the dead letters are consumed',
+            `many moved messages can expire at the same time, so ${labelOf(own)} may drop some of the dead letters ` +
+              'that it receives. Remove the length limit and TTL of that queue on both brokers until the dead letters are consumed',
           );
       }
       return null;

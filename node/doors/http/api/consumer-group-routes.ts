@@ -26,7 +26,7 @@ const protocol = f.optional(
 const moveBody = f.exactObject({
   to: f.about(
     f.unchecked({ anyOf: [{ type: 'string' }, { type: 'integer', format: 'int64' }] }).wrapped,
-    'The new position: `earliest`, `latest`, an offset, a time or an age.',
+    'The new position: `earliest`, `latest`, an offset, an ISO 8601 time, or an age such as `2h`.',
   ),
   topic: f.optional(f.about(f.text, 'Changes only the offsets in this topic.')),
   partition: f.optional(f.about(f.wholeNumber(), 'Changes only the offset in this partition. Requires `topic`.')),

@@ -97,7 +97,7 @@ export function healthRoutes(context: Context): Route[] {
       'GET',
       `${leaderless}/vhost/:vhost/pattern/:pattern`,
       checking(
-        'Returns 503 and a list of queues if any queue in the virtual host that matches the pattern has no leader.',
+        'Returns 503 and a list of queues if any queue whose name matches the pattern has no leader. Checks only the given virtual host.',
       ),
       (_, names) => withoutLeader(context.admin.vhost(names.vhost), names.pattern),
     ),

@@ -42,7 +42,7 @@ const target = {
       'The queue or stream to restore. Omit it to restore the delayed messages stored by exchanges.',
     ),
   ),
-  series: f.about(f.digits(15), 'A number that uniquely identifies this queue or stream in this backup.'),
+  series: f.about(f.digits(15), 'A number that `warren restore` derives from the backup ID and the queue or stream. Use the same number in every request for that queue or stream.'),
 };
 const onlyVhost = f.optional(f.about(f.shortText, 'Limits the request to this virtual host.'));
 const offsetsBody = f.exactObject({
@@ -145,7 +145,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/steps',
       {
         about:
-          'Returns the restore progress of a queue or stream. For a stream, the request first performs the restore step that its body specifies.',
+          'Returns the restore progress of a queue or stream. For a stream, the request first performs the action that `kind` in the body selects.',
         query: target,
         body: f.anyObject,
         answers: { 200: RestoreState },
@@ -171,7 +171,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
         about: 'Adds messages or records from a backup, skipping any that the queue or stream already has.',
         query: {
           ...target,
-          after: f.about(f.digits(15), 'The position just before the first message or record in the body.'),
+          after: f.about(f.digits(15), 'Where the body starts in the backup. For a queue, the number of earlier messages. For a stream, the offset after the previous record.'),
         },
         content: { 'application/octet-stream': null },
         answers: { 200: RestorePosition },
