@@ -31,7 +31,9 @@ export function startBroadcastLoad(topic: string, nodes: readonly TargetNode[]):
       const [unserved] = clients.unserved;
       const problem = isAnswered ? null : 'a broadcast was not acknowledged';
       const incomplete =
-        unserved === undefined ? problem : `${unserved} could not be checked: it received no publish acknowledgement and no message`;
+        unserved === undefined
+          ? problem
+          : `${unserved} could not be checked: it received no publish acknowledgement and no message`;
       return { unanswered: 0, leftovers: [], incomplete, violations };
     },
     async remove() {},

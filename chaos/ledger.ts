@@ -130,7 +130,9 @@ export function readContent(path: string): LedgerContent {
     const value = parse(line);
     if (about === null) {
       if (value?.ledger !== format)
-        throw new Error(`${path} is not a ledger, or has a format that this version cannot read (a ledger is the client event log of a chaos run)`);
+        throw new Error(
+          `${path} is not a ledger, or has a format that this version cannot read (a ledger is the client event log of a chaos run)`,
+        );
       about = value as About;
       return;
     }

@@ -65,7 +65,8 @@ export class PushJudge {
   #arrived(body: Buffer, place: Set<string>): void {
     const id = idOf(body);
     if (!this.#sent.has(id)) this.#report('phantom', id, 'was pushed, but never published');
-    else if (!this.#isBodyOf(id, body)) this.#report('corrupt', id, 'was pushed with a body that differs from the published body');
+    else if (!this.#isBodyOf(id, body))
+      this.#report('corrupt', id, 'was pushed with a body that differs from the published body');
     if (place.has(id)) this.#repeats++;
     place.add(id);
   }

@@ -279,7 +279,8 @@ class ScenarioRun {
     const drained = await this.#runClients().finally(() => timers.map(clearInterval));
     this.#context.observer.phase('judging');
     const summary: LedgerSummary | null = (await ledger?.close()) ?? null;
-    if (summary?.failure) this.#fail(new Error(`the ledger (the client event log) could not be written: ${summary.failure}`));
+    if (summary?.failure)
+      this.#fail(new Error(`the ledger (the client event log) could not be written: ${summary.failure}`));
     const balance = drained === null ? undefined : await this.#askBalance();
     await Promise.all([this.#releaseTarget(), this.#machine?.close()]);
     return {

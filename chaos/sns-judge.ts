@@ -85,7 +85,8 @@ export class SnsJudge {
       return this.#report('phantom', id, `was found in ${queue}, but should not have been routed to that queue`);
     if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in ${queue} twice`);
     publish.reached.add(queue);
-    if (!isTextOf(id, body)) this.#report('corrupt', id, `arrived in ${queue} with a body that differs from the published body`);
+    if (!isTextOf(id, body))
+      this.#report('corrupt', id, `arrived in ${queue} with a body that differs from the published body`);
     if (!queue.endsWith('.fifo')) return;
     const group = `${queue} ${id.slice(0, id.lastIndexOf('/'))}`;
     const highest = Math.max(this.#highest.get(group) ?? 0, sequenceOf(id));

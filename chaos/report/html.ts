@@ -195,7 +195,7 @@ function balanceOf({ balance }: ScenarioReport): string {
   const removed = Object.entries(balance.removed).filter(([, messages]) => messages > 0);
   const unaccounted = removed.reduce((rest, [, messages]) => rest - messages, balance.received - balance.present);
   const rows = [
-    ['received', balance.received],
+    ['stored by the queues', balance.received],
     ['present', balance.present],
     ...removed,
     ['unaccounted', unaccounted],

@@ -275,7 +275,10 @@ export class Members {
 const reports: ReadonlyMap<string, string> = new Map([
   ['place', 'moving a shard (Raft group)'],
   ['makeGroups', 'creating shards'],
-  ['sealGroup', 'a shard no longer accepts new queues, because it is full or the cluster has more shards than it needs'],
+  [
+    'sealGroup',
+    'a shard no longer accepts new queues, because it is full or the cluster has more shards than it needs',
+  ],
   ['unsealGroup', 'a shard (Raft group) accepts new queues again'],
   ['closeGroup', 'removing a shard (Raft group) that has no queues'],
   ['dropGroup', 'removing a new shard (Raft group) that failed to start'],

@@ -205,7 +205,8 @@ export class StreamReader implements SnapshotReader {
     const failed = (error: Error) => done(error, Buffer.alloc(0), false);
     if (this.#closed) return failed(new LogError('closed', 'snapshot reader is closed'));
     const end = Math.min(this.#bytes, offset + bytesMax);
-    if (offset < 0 || offset > this.#bytes) return failed(new LogError('invalid', 'offset is outside of the snapshot stream'));
+    if (offset < 0 || offset > this.#bytes)
+      return failed(new LogError('invalid', 'offset is outside of the snapshot stream'));
     const finish = (pieces: readonly Buffer[]) =>
       done(null, pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces), end === this.#bytes);
     this.#readRecords(offset, end, (error, records) => {

@@ -155,7 +155,10 @@ export class Store implements Log {
     const known = this.#groups.get(id);
     if (known !== undefined && known.replica === replica) return;
     if (known !== undefined && known.replica > replica)
-      throw new LogError('stale', `the log of group ${id} belongs to replica ${known.replica}, not the older replica ${replica}`);
+      throw new LogError(
+        'stale',
+        `the log of group ${id} belongs to replica ${known.replica}, not the older replica ${replica}`,
+      );
     // The earlier replica's snapshot file is removed at the next start: it may be needed until this record is durable.
     this.#begin(this.#records.create(id, replica, snapshot));
   }

@@ -141,7 +141,10 @@ function resolveInside(base: string, relative: string): string {
   if (relative === '' || relative === '.') return base;
   for (const segment of relative.split('/')) {
     const plain = segment !== '' && segment !== '.' && segment !== '..' && !/[\\\0]/.test(segment);
-    if (!plain) throw new Error(`path ${JSON.stringify(relative)} is not a plain relative path (no empty, "." or ".." segments, backslashes or NUL characters)`);
+    if (!plain)
+      throw new Error(
+        `path ${JSON.stringify(relative)} is not a plain relative path (no empty, "." or ".." segments, backslashes or NUL characters)`,
+      );
   }
   return path.join(base, relative);
 }

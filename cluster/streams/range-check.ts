@@ -30,7 +30,9 @@ export class RangeCheck {
     });
     if (sum.next < endOf(part)) return;
     if (sum.next > endOf(part) || sum.sum !== part.sum)
-      throw new SegmentError(`the records of stream ${uid} in the segment do not match their expected offsets or checksum`);
+      throw new SegmentError(
+        `the records of stream ${uid} in the segment do not match their expected offsets or checksum`,
+      );
     this.#left.delete(uid);
   }
 

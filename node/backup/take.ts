@@ -245,5 +245,7 @@ function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
   const open = aborted.filter(([, , last]) => last === next).length;
   return open === 0
     ? []
-    : [`open transactions in ${what} are not in the backup, although their commits may have been confirmed to the producers before the outage. Transactions affected: ${open}`];
+    : [
+        `open transactions in ${what} are not in the backup, although their commits may have been confirmed to the producers before the outage. Transactions affected: ${open}`,
+      ];
 }

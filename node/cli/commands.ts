@@ -849,7 +849,8 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   version: {
     group: 'other',
-    about: 'prints the installed Warren version and, in a terminal, the version of each node. With a flag such as --http, prints only the node versions',
+    about:
+      'prints the installed Warren version and, in a terminal, the version of each node. With a flag such as --http, prints only the node versions',
     asksNode: true,
     actions: { '': { words: '', about: '' } },
     examples: [],

@@ -38,7 +38,7 @@ export const availabilitySettings = {
     500,
     10,
     10_000,
-    "How long a node waits before it retries a request to obtain or renew its metadata lease (its time-limited permission to route messages).",
+    'How long a node waits before it retries a request to obtain or renew its metadata lease (its time-limited permission to route messages).',
   ),
   'lease.clock.step.milliseconds': integer(
     500,

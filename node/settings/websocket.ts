@@ -3,7 +3,13 @@
 import { bytes, GiB, hosts, integer, KiB, list, MiB, type Table } from './spec.ts';
 
 const protocols = (value: string[], doc: string) =>
-  list(value, 8, /^(mqtt|stomp)$/, 'protocol names (mqtt or stomp), separated by commas, or an empty value for none', doc);
+  list(
+    value,
+    8,
+    /^(mqtt|stomp)$/,
+    'protocol names (mqtt or stomp), separated by commas, or an empty value for none',
+    doc,
+  );
 
 export const webSocketSettings = {
   'websocket.http.protocols': protocols(

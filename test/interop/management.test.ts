@@ -347,7 +347,7 @@ describe('the management API', () => {
       'if-unused',
     ]);
     expect(paths['/api/queues/{vhost}/{queue}/receive'].post.description).toBe(
-      'Needs permissions in the virtual host.',
+      'Requires permissions in the virtual host.',
     );
     const ids = Object.values<object>(paths).flatMap((path) => Object.values(path).map((one) => one.operationId));
     expect(new Set(ids).size).toBe(ids.length);

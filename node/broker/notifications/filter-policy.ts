@@ -100,7 +100,9 @@ function readLeaf(rules: unknown, path: readonly string[], wildcards: Wildcards)
     const before = wildcards.get(name) ?? { points: 0, patterns: 0 };
     wildcards.set(name, { points: before.points + points, patterns: before.patterns + patterns });
     if (sum([...wildcards.values()], (field) => field.points * field.patterns) > wildcardPointsMax)
-      refuse(`Wildcard complexity can not be more than ${wildcardPointsMax} points: use fewer wildcard patterns per key, or fewer * characters per pattern`);
+      refuse(
+        `Wildcard complexity can not be more than ${wildcardPointsMax} points: use fewer wildcard patterns per key, or fewer * characters per pattern`,
+      );
   }
   return {
     test: (values) => conditions.some(({ test }) => test(values)),

@@ -24,7 +24,9 @@ export function whenDeletable(
       (status) => {
         const records = status === undefined ? 0 : status.next - status.first;
         if (ifEmpty && (status === undefined || records > 0))
-          refuse(status === undefined ? 'might still contain messages: none of its replicas is responding' : 'not empty');
+          refuse(
+            status === undefined ? 'might still contain messages: none of its replicas is responding' : 'not empty',
+          );
         else reply({ ok: true, value: records });
       },
       true,

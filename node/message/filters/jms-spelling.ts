@@ -67,7 +67,8 @@ function readInteger(text: string): Meaning<JmsValue> | string {
   const isLong = text.endsWith('l') || text.endsWith('L');
   let digits = isLong ? text.slice(0, -1) : text;
   if (digits[0] === '0' && /^0\d/.test(digits)) {
-    if (/[89]/.test(digits)) return 'a number with a leading 0 is octal and cannot contain 8 or 9; remove the leading 0';
+    if (/[89]/.test(digits))
+      return 'a number with a leading 0 is octal and cannot contain 8 or 9; remove the leading 0';
     digits = `0o${digits}`;
   }
   const rounded = Number(digits);

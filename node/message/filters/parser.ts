@@ -51,7 +51,7 @@ const units = {
   fields: 'field references; use IN to compare one field with several values',
   pairs: 'comparisons of two properties with = or <>; use fewer',
   searches:
-    "substring searches in LIKE patterns; use fewer or shorter patterns. A pattern needs one search per 32 bytes between its first and last %",
+    'substring searches in LIKE patterns; use fewer or shorter patterns. A pattern needs one search per 32 bytes between its first and last %',
 } as const;
 
 /** The problem of an operand that does not have this type. A field may have any type. */
@@ -116,7 +116,8 @@ class Parser<V> {
     const isNegated = this.#take('NOT');
     let tree = operand;
     if (isNullTest) {
-      if (meaning.kind !== 'field' || meaning.field !== operand) this.#fail('expected only a field name before IS, not a literal or an expression', at);
+      if (meaning.kind !== 'field' || meaning.field !== operand)
+        this.#fail('expected only a field name before IS, not a literal or an expression', at);
       this.#expect('NULL');
       tree = { kind: 'IS NULL', operand };
     } else if (this.#take('BETWEEN')) return this.#between(this.#check('number', at, operand), isNegated);

@@ -49,7 +49,8 @@ export function applicationPropertiesFilter(wanted: Value): Filter | string {
 
 function compileTests(wanted: Value, findProblem: (key: Value, value: Value) => string | undefined) {
   const entries = entriesOf(wanted) ?? [];
-  if (entries.length === 0 || entries.length > entriesMax) return `send a map with 1 to ${entriesMax} entries as the filter value`;
+  if (entries.length === 0 || entries.length > entriesMax)
+    return `send a map with 1 to ${entriesMax} entries as the filter value`;
   const tests: { name: string; test: Test }[] = [];
   for (const [key, value] of entries) {
     const test = findProblem(key, value) ?? compileTest(value);

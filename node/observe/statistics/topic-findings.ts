@@ -107,7 +107,10 @@ function adjustmentOf(topic: TopicState): Condition | null {
     kind: 'topic-settings-reconciled',
     object: objectOf(topic),
     text: `Topic ${name} and the streams that store its partitions had different retention limits: the longer limits now apply`,
-    cause: changed === '' ? 'the topic already had the longer limits, so the upgrade applied the topic settings to the streams' : `the upgrade set ${changed}`,
+    cause:
+      changed === ''
+        ? 'the topic already had the longer limits, so the upgrade applied the topic settings to the streams'
+        : `the upgrade set ${changed}`,
     hint: 'check the retention of the topic. To clear this warning, set any topic setting with "warren topics change", even to its current value',
   };
 }

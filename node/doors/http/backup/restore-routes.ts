@@ -42,7 +42,10 @@ const target = {
       'The queue or stream to restore. Omit it to restore the delayed messages stored by exchanges.',
     ),
   ),
-  series: f.about(f.digits(15), 'A number that `warren restore` derives from the backup ID and the queue or stream. Use the same number in every request for that queue or stream.'),
+  series: f.about(
+    f.digits(15),
+    'A number that `warren restore` derives from the backup ID and the queue or stream. Use the same number in every request for that queue or stream.',
+  ),
 };
 const onlyVhost = f.optional(f.about(f.shortText, 'Limits the request to this virtual host.'));
 const offsetsBody = f.exactObject({
@@ -171,7 +174,10 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
         about: 'Adds messages or records from a backup, skipping any that the queue or stream already has.',
         query: {
           ...target,
-          after: f.about(f.digits(15), 'Where the body starts in the backup. For a queue, the number of earlier messages. For a stream, the offset after the previous record.'),
+          after: f.about(
+            f.digits(15),
+            'Where the body starts in the backup. For a queue, the number of earlier messages. For a stream, the offset after the previous record.',
+          ),
         },
         content: { 'application/octet-stream': null },
         answers: { 200: RestorePosition },

@@ -22,7 +22,8 @@ export function checkDepth(depth: number): void {
 
 /** Names are bounded, because each type in a scope repeats the scope's name. */
 export function joinNames(scope: string, name: string): string {
-  if (scope.length + name.length > nameLengthMax) fail(`a name in the schema has more than ${nameLengthMax} characters`);
+  if (scope.length + name.length > nameLengthMax)
+    fail(`a name in the schema has more than ${nameLengthMax} characters`);
   return scope === '' ? name : `${scope}.${name}`;
 }
 
