@@ -35,7 +35,7 @@ test('a topic is made, changed, shown and deleted', async () => {
   expect(await said('topics create orders --partitions 2 --max-age 30d')).toBe(
     "topic 'orders' created: it has 2 partitions and keeps 30 d",
   );
-  expect(await said('topics create orders')).toContain("topic 'orders' in vhost '/' exists");
+  expect(await said('topics create orders')).toContain("topic 'orders' in vhost '/' already exists");
   expect(await said('topics change order --max-age 1d')).toContain("no topic 'order'");
   expect(await said('topics change orders --max-age 7')).toContain('the unit is missing');
   expect(await said('topics change orders --partitions 1')).toContain('from 2 to 1: it can only increase');
