@@ -100,8 +100,8 @@ async function takePictures(warren: Warren, seconds: number): Promise<void> {
     await page.goto(new URL(hash, warren.httpUrl).href);
     // The figures and charts arrive with the next updates, which come once per second.
     await sleep(3_000);
-    // The pictures are part of the npm package. A palette of 256 colors saves 60 % of their bytes.
-    const small = execFileSync('pngquant', ['--nofs', '--speed', '1', '-'], { input: await page.screenshot() });
+    // The pictures are part of the npm package. A palette of 64 colors saves most of their bytes.
+    const small = execFileSync('pngquant', ['--nofs', '--speed', '1', '64', '-'], { input: await page.screenshot() });
     writeFileSync(`${root}node/docs/images/${name}.png`, small);
   }
 }

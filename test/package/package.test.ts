@@ -186,7 +186,7 @@ describe('the package', () => {
     const files = filesIn(join(folder, 'node_modules/warren'));
     const program = /^(dist\/(node|cluster)|cluster\/raft-ts\/dist)\/.*\.js$/;
     const other = files.filter(
-      (path) => !program.test(path) && !/^node\/docs\/(images\/)?[\w-]+\.(md|png)$/.test(path),
+      (path) => !program.test(path) && !/^node\/docs\/([a-z]+\/)?[\w-]+\.(md|png)$/.test(path),
     );
     expect(other.sort()).toEqual([
       'LICENSE',
