@@ -175,7 +175,9 @@ describe('the hold of an upgrade', () => {
       const scene = await begin(9, value);
       await scene.replace(later);
       expect(await scene.after(5_000)).toBe(old);
-      expect(upgradeConditions('warren', scene.metadata)).toMatchObject([{ cause: expect.stringContaining('no end') }]);
+      expect(upgradeConditions('warren', scene.metadata)).toMatchObject([
+        { cause: expect.stringContaining('does not expire') },
+      ]);
       await scene.finish();
       expect(await scene.after(500)).toBe(later);
     },

@@ -91,7 +91,7 @@ test('without the majority of a shard the list is incomplete, and a commit that 
   await vi.waitUntil(async () => (await own()).isComplete, patient);
   expect(await client.end(true)).toBe(0);
   const { number } = (await own()).items[0]!;
-  expect((await at(1).abort('/', client.id, number))?.detail).toContain('is committing already');
+  expect((await at(1).abort('/', client.id, number))?.detail).toContain('is already committing');
   const unfinished = ownTransactions(clusterAt(await client.coordinator()));
   expect(
     findingsOfTransactions(unfinished, Number.MAX_SAFE_INTEGER, 0).filter(
