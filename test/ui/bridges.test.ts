@@ -146,7 +146,7 @@ it('the flags of a shovel reach its messages in another virtual host', async () 
     await shovels(
       'add once --src-queue few --dest-vhost far --dest-queue few --src-delete-after 1 --dest-publish-properties expiration=600000 --dest-publish-properties priority=2',
     ),
-  ).toContain('is added');
+  ).toContain("shovel 'once' was added");
   await expect.poll(() => shovels('list')).toBe('no shovels\n');
   await expect
     .poll(() => ask('POST', 'queues/far/few/get', { count: 2, ackmode: 'ack_requeue_false' }))
@@ -180,7 +180,7 @@ it('the command shows the topic and the missing confirmation of a subscription, 
   const folder = mkdtempSync(join(tmpdir(), 'warren-push-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, 'key'), key);
-  expect(await warren('pushes', `pause ${name}`)).toContain('is paused');
+  expect(await warren('pushes', `pause ${name}`)).toContain(`push '${name}' paused`);
   await warren('pushes', `change ${name} --concurrency 3 --key-file ${join(folder, 'key')}`);
   await warren('pushes', `resume ${name}`);
   await expect.poll(() => warren('pushes', 'list')).toMatch(/ topic news +\S+ +unconfirmed .*SubscribeURL/s);

@@ -147,7 +147,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await press(page, 'Create topic…');
     await page.getByLabel('Name', { exact: true }).fill('payments');
     await press(page, 'Create topic');
-    await page.getByRole('alert').getByText("topic 'payments' in vhost '/' exists").waitFor();
+    await page.getByRole('alert').getByText("topic 'payments' in vhost '/' already exists").waitFor();
     await page.getByLabel('Name', { exact: true }).fill('audit');
     await press(page, 'Create topic');
     await press(page, 'Add partitions…');
