@@ -149,7 +149,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
 
     stopRegistry();
     await page.reload();
-    await page.getByText('Value: not decoded: the schema registry cannot be queried').waitFor();
+    await page.getByText('Value: not decoded: the schema registry request failed').waitFor();
     await expectShown(binary);
   });
 });
