@@ -58,12 +58,11 @@ function rangeText(spec: KeySpec): string {
 }
 
 function settingsTable(rows: readonly (readonly [key: string, spec: KeySpec])[]): string {
-  const lines = rows.map(([key, spec]) => {
+  const cells = rows.map(([key, spec]) => {
     const value = textBy(spec, spec.default);
-    const cells = [`\`${key}\``, value === '' ? '' : `\`${value}\``, spec.doc, rangeText(spec)];
-    return `| ${cells.map((cell) => cell.replace(/[|<]/g, '\\$&')).join(' | ')} |`;
+    return [`\`${key}\``, value === '' ? '' : `\`${value}\``, spec.doc, rangeText(spec)];
   });
-  return ['| Setting | Default | Meaning | Allowed values |', '|---|---|---|---|', ...lines].join('\n');
+  return tableOf(['Setting', 'Default', 'Meaning', 'Allowed values'], cells);
 }
 
 function settingsPage(): string {
@@ -133,7 +132,7 @@ function permissionsPage(): string {
     const listed = (entries: readonly string[] = []) =>
       entries.length > namedMax ? 'all others' : entries.map((entry) => `\`${entry}\``).join(', ');
     const ofProtocols = protocols.map(({ rights }) => listed(rights[name as OperationName]));
-    const cells = [
+    return [
       name,
       whoText({ who }),
       permissions.join(', '),
@@ -141,8 +140,15 @@ function permissionsPage(): string {
       [listed(requests.sqs), listed(requests.sns)].filter(Boolean).join(', '),
       listed(requests.cli),
     ];
-    return `| ${cells.join(' | ')} |`;
   });
+  const head = [
+    'Operation',
+    'User tag',
+    'Permission',
+    ...protocols.map(({ name }) => name),
+    'Amazon SQS and SNS',
+    'Command',
+  ];
   return `# Permissions
 
 An operation needs the same permissions in every protocol. The table lists the user tag and the permissions that each operation needs, and the requests that perform it.
@@ -151,9 +157,7 @@ An operation needs the same permissions in every protocol. The table lists the u
 - Access to an object in a virtual host needs permissions in that virtual host. Users with the \`monitoring\` tag can see all virtual hosts, and users with the \`administrator\` tag can also change them.
 - Clients that log in with an [OAuth 2 token](../operations/oauth.md#grant-permissions-with-scopes) get their tags and permissions from the token's scopes.
 
-| Operation | User tag | Permission | ${protocols.map(({ name }) => name).join(' | ')} | Amazon SQS and SNS | Command |
-|---|---|---|---|---|${'---|'.repeat(protocols.length)}
-${rows.join('\n')}
+${tableOf(head, rows)}
 
 In permissions, the default exchange is called \`amq.default\`. Giving an SQS queue a dead-letter queue needs \`write\` permission on the dead-letter queue.
 `;
@@ -179,10 +183,9 @@ function queueArgumentsPage(): string {
 
 function commandsPage(): string {
   const all = Object.entries(commands);
-  const about = (text: string) => text.replace(/[|<]/g, '\\$&');
   const rows = all.map(([name, command]) => {
     const shown = command.load === undefined ? `\`${name}\`` : `[\`${name}\`](#${name})`;
-    return `| ${command.group} | ${shown} | ${about(command.about)} |`;
+    return [command.group, shown, command.about];
   });
   const sections = all
     .filter(([, { load }]) => load !== undefined)
@@ -191,9 +194,7 @@ function commandsPage(): string {
 
 Run \`npx warren COMMAND\` in a checkout or in a project that has the package installed. After \`npm install --global\`, run \`warren COMMAND\`.
 
-| Group | Command | Purpose |
-|---|---|---|
-${rows.join('\n')}
+${tableOf(['Group', 'Command', 'Purpose'], rows)}
 
 ## Connect to a cluster
 
