@@ -19,7 +19,8 @@ const groupProtocol: Flag = {
 const login: Flag = {
   value: 'NAME',
   about:
-    'the user to log in as; default: WARREN_CLI_USER if set; otherwise the value of --user if you give a password; otherwise guest',
+    'the user to log in as; default: WARREN_CLI_USER. If that variable is not set, the command logs in as guest, ' +
+    'or as the user in --user if you give a password',
 };
 const limited: Flags = {
   user: { value: 'USER', about: 'the user to which the limit applies' },
@@ -28,7 +29,8 @@ const limited: Flags = {
 };
 const scram: Flag = {
   about:
-    'allows the user to log in with SCRAM. The stored SCRAM keys make the password faster to crack if a disk is stolen',
+    'allows the user to log in with SCRAM. Warren then also stores SCRAM keys, which an attacker with access to ' +
+    'the disk can crack faster than the password hash',
 };
 const sort = (columns: string): Flag => ({
   value: 'COLUMN',
@@ -59,7 +61,7 @@ const topicFlags: Flags = {
   'max-bytes': { value: 'BYTES', about: 'the retention size per partition: 500MB, 2GiB, or unlimited' },
   cleanup: {
     value: 'POLICY',
-    about: 'compact keeps the latest record for each key; delete removes old records by age and size',
+    about: '"compact" keeps the latest record for each key; "delete" removes old records by age and size',
     choices: ['delete', 'compact', 'compact,delete'],
   },
   set: { value: 'NAME=VALUE', about: 'a Kafka topic setting, such as max.message.bytes=100000', repeats: true },
@@ -266,7 +268,8 @@ export const commands: Readonly<Record<string, Command>> = {
       reset: {
         words: 'GROUP',
         about:
-          'resets the offsets of a group with no members, or of a disconnected named reader (an AMQP stream consumer with a stored offset). Prints the old and new offsets',
+          'resets the offsets of a group with no members, and prints the old and new offsets. GROUP can also be ' +
+          'the name of a disconnected AMQP stream consumer that has a stored offset',
         flags: {
           vhost,
           to: {
@@ -286,7 +289,8 @@ export const commands: Readonly<Record<string, Command>> = {
       delete: {
         words: 'GROUP',
         about:
-          'deletes a group with no members, or a disconnected named reader (an AMQP stream consumer with a stored offset). The offsets are deleted too',
+          'deletes a group with no members, including its offsets. GROUP can also be the name of a disconnected ' +
+          'AMQP stream consumer that has a stored offset',
         flags: { vhost, protocol: groupProtocol },
       },
     },
@@ -454,7 +458,8 @@ export const commands: Readonly<Record<string, Command>> = {
       queues: {
         words: '',
         about:
-          'shows the queues with the highest rates until you press q. If the output is not a terminal, the list is printed once',
+          'shows a live list of the queues with the highest rates. Press q to quit. If the output is not a ' +
+          'terminal, the list is printed once',
         flags: {
           vhost: onlyVhost,
           sort: {
@@ -467,7 +472,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
       connections: {
         words: '',
-        about: 'shows the connections that have sent the most data until you press q',
+        about: 'shows a live list of the connections that have sent the most data. Press q to quit',
         flags: {
           sort: {
             value: 'COLUMN',
@@ -625,7 +630,7 @@ export const commands: Readonly<Record<string, Command>> = {
     },
     notes: [
       'Exits with status 1 if nothing is found. With --json, each match is printed on its own line, and the ' +
-        'last line reports how far the search got.',
+        'last line reports the number of matches and how much was searched.',
     ],
     examples: [
       ['find orders 4711 --since 2h', ''],

@@ -18,7 +18,8 @@ export const definitionsCommand: Command = {
         },
         paused: {
           about:
-            'exports all pushes, shovels and federation upstreams as paused. Use this flag if the exporting and importing clusters will run at the same time',
+            'marks all pushes, shovels and federation upstreams as paused in the export. Use this flag if this ' +
+            'cluster keeps running after the import, so that they do not run on both clusters',
         },
       },
     },

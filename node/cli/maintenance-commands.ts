@@ -74,7 +74,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
             about:
               'waits up to this time for all queues and streams to reach the new replica count, and exits with status 1 on timeout',
           },
-          force: { about: 'allows reducing the number of replicas to 1' },
+          force: { about: 'allows reducing the number of replicas to 1, which leaves only one copy of each message' },
         },
       },
     },
@@ -102,7 +102,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
         flags: {
           hours: {
             value: 'COUNT',
-            about: 'the hold expires after all nodes have run the new release for this many hours; default: 24',
+            about: 'the number of hours that new features stay disabled after the last node is upgraded; default: 24',
           },
         },
       },
@@ -117,7 +117,8 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       ['upgrade finish', 'run this when you no longer need a rollback'],
     ],
     notes: [
-      'The hold timer restarts whenever a node starts or you set a new hold. This command also works with nodes that run release 0.2.',
+      'The countdown of --hours restarts whenever a node starts or you run "warren upgrade hold" again. This ' +
+        'command also works with nodes that run release 0.2.',
     ],
     load: async () => (await import('./commands/upgrade.ts')).upgrade,
   },

@@ -14,7 +14,8 @@ export async function noteOpenTransaction({ api, vhost, words: [topic], printer 
   if (id !== undefined)
     printer.note(
       printable(
-        `records written since the open transaction of '${id}' began cannot be read until that transaction ends: see "warren transactions"`,
+        `producer '${id}' has an open transaction. Records written since the transaction began cannot be read ` +
+          'until that transaction ends: see "warren transactions"',
       ),
     );
 }

@@ -34,7 +34,8 @@ export const shovelFieldFlags: Flags = {
   'src-delete-after': {
     value: 'COUNT',
     about:
-      'deletes the shovel after it has moved COUNT messages. With the value queue-length, the shovel moves only the messages that exist when it starts',
+      'deletes the shovel after it has moved COUNT messages. Specify "queue-length" instead of a number to move ' +
+      'only the messages that exist when the shovel starts',
   },
   'dest-queue': { value: 'QUEUE', about: 'the destination queue or stream' },
   'dest-exchange': {
@@ -63,7 +64,8 @@ export const shovelFieldFlags: Flags = {
   'max-hops': {
     value: 'COUNT',
     about:
-      'the maximum number of times that a message may be shoveled between brokers, to stop loops; 0 means no limit; default: 32',
+      'stops forwarding loops by limiting how many times shovels may forward a message between brokers; 0 means ' +
+      'no limit; default: 32',
   },
   paused: { about: 'pauses the shovel, so that it moves nothing until you resume it' },
 };

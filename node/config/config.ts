@@ -189,7 +189,7 @@ function checkTogether(settings: Settings, nodesCount: number, ports: readonly L
   must(
     nodesCount < 2 || settings['cluster.secret'] !== '',
     'cluster.secret',
-    'set to the same 16 or more characters on every node, because a cluster with several nodes needs a shared secret',
+    'set to 16 or more characters, the same on every node, because a cluster with several nodes needs a shared secret',
   );
   must(
     settings['node.processes'] === '1' || settings['cluster.secret'] !== '',

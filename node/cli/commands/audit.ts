@@ -28,7 +28,8 @@ export const audit: Programs = {
         items,
         wanted.user === undefined
           ? 'no entries'
-          : `no entries for user '${wanted.user}'. To log in as this user and see all entries, use --login instead of --user`,
+          : `no entries for user '${wanted.user}'. In this command, --user filters the entries. To log in as this ` +
+              'user and see all entries, use --login instead of --user',
       );
     if (missing.length > 0)
       printer.note(`entries from these nodes are missing because the nodes did not respond: ${missing.join(', ')}`);

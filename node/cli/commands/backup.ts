@@ -173,7 +173,8 @@ async function take(call: Call, session: Session) {
   const named = (api: Api) => (error: unknown) => {
     if (others.length === 0 || !(error instanceof ApiRefusal)) throw error;
     throw new CommandError(
-      `${api.name}: ${error.message}. If that node's log reports damaged data, run the backup again without that node in --http or --survivors`,
+      `${api.name}: ${error.message}. If that node's log reports damaged data, run the backup again with only ` +
+        'the other nodes in --http and --survivors',
     );
   };
   const nodes = await Promise.all(apis.map((api) => reach(api, patience, id).catch(named(api))));

@@ -28,8 +28,8 @@ export const definitions: Programs = {
       printer.note(
         'warren: an import of this export will skip inactive ' +
           `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} ` +
-          `(${inactive.length}). These definitions are inactive because the user that they run as was deleted, or because the ` +
-          'cluster cannot read them (cluster.secret was changed, or an older release stored them). ' +
+          `(${inactive.length}). A definition is inactive if it runs as a user that was deleted, or if the cluster ` +
+          'cannot read the definition (because cluster.secret was changed, or an older release stored it). ' +
           'Create these definitions again after the import',
       );
     if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))

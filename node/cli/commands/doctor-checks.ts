@@ -146,7 +146,7 @@ function checkLinks({ nodes, missing_nodes: missing }: Checkup): Check {
     'links',
     cut.length === 0 ? 'ok' : 'warning',
     cut.length === 0 ? 'every node is connected to every other node' : `not connected: ${cut.join(', ')}`,
-    'traffic is being relayed through other nodes: open peer.port between these machines',
+    'traffic is being relayed through other nodes: open peer.port in the firewalls between these machines',
   );
 }
 
@@ -246,7 +246,7 @@ function checkDisks({ nodes }: Facts): Check {
     verdict,
     text,
     `publishers on all nodes are blocked when a node has less than ${bytesText(Math.max(...limits))} free: free ` +
-      'up disk space, or drain the largest queues ("warren queues --sort bytes")',
+      'up disk space, or consume the messages in the largest queues ("warren queues --sort bytes")',
   );
 }
 

@@ -271,7 +271,8 @@ class Migration {
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
     return missed.map(
       (queue) =>
-        `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue list, but may still exist. Waiting to see if it reappears`,
+        `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue ` +
+        'list. Waiting to see whether the queue was deleted or reappears',
     );
   }
 
@@ -436,7 +437,7 @@ class Migration {
     const empty = `no messages remain on the source broker${streams.length > 0 ? ' except stream records' : ''}`;
     printer.line(
       given.has('once')
-        ? `${empty}. Run this command again after the last client has moved`
+        ? `${empty}. Run this command again after the last client has moved to Warren`
         : `done: ${empty}, and no client is connected`,
     );
   }

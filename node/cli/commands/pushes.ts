@@ -108,7 +108,8 @@ function printPushes(rows: readonly Push[], printer: Printer): void {
     if (definition.pending)
       printer.line(
         printable(
-          `${name}: no messages are sent until the endpoint confirms the subscription by requesting its SubscribeURL`,
+          `${name}: no messages are sent until the endpoint confirms the subscription. To confirm, the endpoint ` +
+            'can visit the SubscribeURL in the confirmation message',
         ),
       );
     if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));

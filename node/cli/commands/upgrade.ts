@@ -29,7 +29,8 @@ export const upgrade: Programs = {
     const node = await call.api();
     if ((await readState(node)).state === 'finishing')
       throw new CommandError(
-        'it is too late to hold the upgrade for a rollback: all nodes run the new release, and its features are being enabled',
+        'it is too late to hold the upgrade: all nodes run the new release, and its features are being enabled. ' +
+          'You can no longer roll back',
       );
     // The time makes each hold a new one, whose hours count from the beginning.
     await node.ask(holdPath, { method: 'PUT', body: { value: { hours, given: new Date().toISOString() } } });
@@ -65,8 +66,9 @@ function progressText({ state, older_nodes: older, machine_version: version }: U
   switch (state) {
     case 'none':
       return version === null
-        ? 'the upgrade has not started: all nodes run an older release than this command'
-        : 'no upgrade is in progress: all features of this release are enabled, and nodes cannot be rolled back to a release that lacks these features';
+        ? 'the upgrade has not started: all nodes run an older release than this command-line tool'
+        : 'no upgrade is in progress: all features of this release are enabled. Nodes cannot be rolled back to a ' +
+            'release with fewer features';
     case 'replacing':
       return `the upgrade is in progress, and nodes can still be rolled back. Not upgraded yet: ${older.join(', ')}`;
     case 'held':

@@ -141,7 +141,7 @@ class Check {
         step: 'Fix the problems and run the check again.',
       });
     this.differences.push(...notesOf(skipped, 'The import skips this definition. Check that no client depends on it.'));
-    this.differences.push(...notesOf(warnings, 'Resolve this before you migrate the clients that depend on it.'));
+    this.differences.push(...notesOf(warnings, 'Review this warning before you migrate the affected clients.'));
     // The remaining rules expect well-formed items.
     if (invalid.length > 0) return;
     this.differences.push(...migrationNotesOf(definitions, {}, undefined), ...differencesOf(definitions));
@@ -167,7 +167,7 @@ class Check {
           what: line,
           step:
             details.keys === undefined
-              ? 'A node starts with this file, but logs this warning. Resolve the warning before you use the file.'
+              ? 'Review this warning before you migrate. It does not prevent a Warren node from starting.'
               : 'You can remove these lines.',
         });
   }
@@ -250,11 +250,11 @@ class Check {
         {
           what:
             'MQTT clients with a clean session have no session to migrate. During the migration, they miss ' +
-            'messages that are published to the other broker',
+            'messages that are published to the broker that they are not connected to',
           step: 'Move these clients together with their publishers, or give them persistent sessions before the migration.',
         },
         {
-          what: 'Retained MQTT messages are not part of the definitions, and only a RabbitMQ node can list them',
+          what: 'Retained MQTT messages are not part of the definitions, and no RabbitMQ API lists their topics',
           step: `Run the migration with --retained-topics topics.txt. If RabbitMQ has several nodes, also pass --from-nodes. To create topics.txt, run: ${listCommand} > topics.txt`,
         },
       );

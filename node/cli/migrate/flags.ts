@@ -33,22 +33,27 @@ export const otherFlags: Flags = {
   timeout: {
     value: 'SECONDS',
     about:
-      'the timeout for AMQP responses. The command also gives up on a queue that it cannot empty after this time, and waits this long for in-flight messages after Ctrl-C; default: 30',
+      'how long to wait for an AMQP response, for progress on a queue that cannot be emptied, and for in-flight ' +
+      'messages after Ctrl-C; default: 30',
   },
   'statistics-age': {
     value: 'SECONDS',
     about:
-      "the maximum age of the message counts in the source broker's management API. The command waits this long before it treats the source queues as empty; default: 15",
+      "how far the message counts in the source broker's management API can lag behind the real counts. The " +
+      'command waits this long before it treats the source queues as empty; default: 15',
   },
 };
 
 export const endFlags: Flags = {
   once: {
     about:
-      'exits when all source queues are empty, even if clients are still connected. The command may never exit while a client keeps publishing',
+      'exits when all source queues are empty, even if clients are still connected. If a client keeps publishing, ' +
+      'the queues may never be empty and the command keeps running',
   },
   'skip-unsupported': {
-    about: 'skips definitions that Warren does not support, and accepts definitions that differ between the brokers',
+    about:
+      'skips definitions that Warren does not support, and lets the migration finish although some definitions ' +
+      'differ between the brokers',
   },
   'leave-streams': { about: 'lets the migration finish although stream records remain on the source broker' },
   'leave-retained': {
@@ -56,6 +61,7 @@ export const endFlags: Flags = {
   },
   'ignore-delivery-limits': {
     about:
-      "migrates a queue even if its messages could then exceed the queue's delivery limit, which makes the source broker drop them. Each interrupted run counts as a failed delivery",
+      "migrates a queue even if its messages risk exceeding the queue's delivery limit. Each interrupted run " +
+      'counts as a failed delivery, and the source broker drops messages that exceed the limit',
   },
 };

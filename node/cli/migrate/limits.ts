@@ -49,8 +49,8 @@ export function createLimitCheck(
         const needsConsumers = canExpire || dropsWithoutConsumers(queue);
         if (needsConsumers && (queue.exclusive || (await source.count(queue.name)).consumers > 0))
           return (
-            `this queue's dead letters would not reach the consumers of ${labelOf(queue)}, which are still connected to ` +
-            'the source broker: move those consumers first'
+            `on Warren, this queue's dead letters would not reach the consumers of ${labelOf(queue)}, which are ` +
+            'still connected to the source broker: move those consumers first'
           );
       }
       const difference = await compareReached(there, reached, routes, owns);
@@ -61,7 +61,8 @@ export function createLimitCheck(
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
             `many moved messages can expire at the same time, so ${labelOf(own)} may drop some of the dead letters ` +
-              'that it receives. Remove the length limit and TTL of that queue on both brokers until the dead letters are consumed',
+              `that it receives. Remove the length limit and TTL of ${labelOf(own)} on both brokers until the ` +
+              'dead letters are consumed',
           );
       }
       return null;
@@ -77,8 +78,8 @@ export function createLimitCheck(
     if (route !== null) throw new Error(route);
     if (canExpire && hasDeadLetters(queue))
       note(
-        `${labelOf(queue)}: dead letters from moved messages can arrive in a different order than on the source ` +
-          'broker. These dead letters can also overtake older dead letters that are still being moved',
+        `${labelOf(queue)}: if moved messages expire on Warren, their dead letters can arrive in a different order ` +
+          'than on the source broker. They can also overtake older dead letters that are still being moved',
       );
     if (dropsHead(own))
       note(

@@ -46,8 +46,9 @@ export async function openOther(
   const [{ clusterId: targetId }, source] = await Promise.all([clusterOf(here), clusterOf(api)]);
   if (source.isRescue === true)
     throw new CommandError(
-      `cannot migrate from ${api.name}, because that node runs with cluster.rescue. Nothing was changed. To ` +
-        `recover its data, run 'warren backup DIR --http ${at}', then 'warren restore DIR --http ${here.name}'`,
+      `cannot migrate from ${api.name}, because that node runs with cluster.rescue and therefore rejects clients. ` +
+        `Nothing was changed. To recover its data, run 'warren backup DIR --http ${at}', then ` +
+        `'warren restore DIR --http ${here.name}'`,
     );
   if (targetId !== undefined && targetId === source.clusterId)
     throw usageError(

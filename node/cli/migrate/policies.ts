@@ -33,7 +33,8 @@ export async function withoutEndangering(
     if (found !== undefined) {
       note(
         `policy '${name}' was not imported, because it could cause ${labelOf(found)} to drop migrated messages. ` +
-          "None of the policy's settings apply on Warren. Review the policy now, and create it on Warren once it can no longer drop migrated messages",
+          "None of the policy's settings apply on Warren. Review the policy now, and create it on Warren once it can " +
+          'no longer drop migrated messages, for example after they have been consumed',
       );
       return false;
     }
@@ -41,7 +42,8 @@ export async function withoutEndangering(
     const queue = exposed.queues.find((one) => !one.policy && matchPolicies(one, [policy]).length > 0);
     if (queue !== undefined && 'dead-letter-exchange' in definition)
       note(
-        `the new policy '${name}' now applies to the moved messages in ${labelOf(queue)}. Check where the policy's dead-letter exchange routes messages on Warren`,
+        `the new policy '${name}' now applies to the moved messages in ${labelOf(queue)}, and sets a dead-letter ` +
+          'exchange. Check that this exchange routes dead letters to the intended queues on Warren',
       );
     return true;
   };

@@ -45,7 +45,7 @@ const markNotes: ReadonlyMap<Mark, string> = new Map([
     'expect a reply (reply_to is set), but replies published on Warren do not reach RPC clients on the source ' +
       'broker. Keep an RPC server on the source broker until all RPC clients have moved to Warren',
   ],
-  ['expiration', 'have an expiration time, and will expire on either broker unless they are consumed in time'],
+  ['expiration', 'have an expiration time. They expire on Warren, as on the source broker, unless consumed in time'],
 ]);
 
 export interface MoveOptions {
@@ -184,9 +184,9 @@ export class QueueMoves {
     if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
       const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'attempt')} failed, and `;
       throw new QueueLeft(
-        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails. Fix ` +
-          'the cause of any earlier failure, or raise the limit on the source broker. To accept the risk, add ' +
-          '--ignore-delivery-limits',
+        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails, because ` +
+          'the source broker counts each failed attempt as a failed delivery. Fix the cause of any earlier failure, ' +
+          'or raise the limit on the source broker. To accept the risk, add --ignore-delivery-limits',
       );
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.
@@ -254,7 +254,10 @@ export class QueueMoves {
     const { message, code } = error as NodeJS.ErrnoException;
     const { user } = this.#options.address;
     if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode) && !message.includes('connection limit'))
-      return `${message}. On the source broker, run: rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`;
+      return (
+        `${message}. Grant read permission. On the source broker, run: ` +
+        `rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`
+      );
     return `${message || code}${code === undefined ? '' : '. Use --from-amqp to specify another AMQP address'}`;
   }
 }

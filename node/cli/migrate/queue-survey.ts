@@ -124,7 +124,8 @@ export async function surveyExchanges(
     if (missing.length === 0) return [];
     return lineOf(
       one,
-      `no count is available from ${missing.join(', ')}: list the management API of every node in --from-nodes`,
+      `no count is available from ${missing.join(', ')}: set --from-nodes to the management API addresses of all ` +
+        'source nodes',
     );
   });
 }

@@ -63,7 +63,8 @@ export class RetainedCopies {
     const unread = await nodesLeftOut(there, nodes);
     if (unread.length > 0)
       left.push(
-        `retained MQTT messages may be on ${unread.join(', ')}, which this command did not read: list the management API of every node in --from-nodes`,
+        `retained MQTT messages may be on ${unread.join(', ')}, which this command did not read: set --from-nodes ` +
+          'to the management API addresses of all source nodes',
       );
     const wanted = given.text('vhost');
     for (const one of await there.read<readonly Binding[]>(
@@ -164,7 +165,9 @@ export class RetainedCopies {
     }
     for (const topic of disputed)
       left.push(
-        `RabbitMQ's nodes have different retained MQTT messages for '${topic}' in vhost '${vhost}', and do not record which is newer. The message of the first node in --from-nodes was copied. If that message is outdated, publish the current message to Warren`,
+        `RabbitMQ's nodes have different retained MQTT messages for '${topic}' in vhost '${vhost}', and RabbitMQ ` +
+          'does not record which is newer. The message of the first node in --from-nodes was copied. If that ' +
+          'message is outdated, publish the current message to Warren',
       );
     return count;
   }

@@ -78,7 +78,8 @@ export class MigrateTarget {
     const { state, machine_version: version } = Object(value) as Upgrade;
     if (status === notFound || ((state === 'replacing' || state === 'held') && version <= secondReleaseVersion))
       throw new CommandError(
-        `the cluster at ${this.#here.name} has only the features of release 0.2 or earlier, so migrated messages could be lost. Finish its upgrade first`,
+        `the cluster at ${this.#here.name} is not fully upgraded: it has only the features of release 0.2 or ` +
+          'earlier, so migrated messages could be lost. Finish its upgrade first',
       );
   }
 
@@ -94,7 +95,7 @@ export class MigrateTarget {
       else if (body.length > 0)
         this.#note(
           `${labelOf(queue)}: resending a batch that Warren has not confirmed. Messages may be duplicated if this ` +
-            "command exits before the confirm, or if the retries outlast the queue's deduplication window",
+            "command exits before the confirm, or if it retries for longer than the queue's deduplication window",
         );
     };
     const send = () => this.#ask(queue, path, { method: 'POST', query, body, milliseconds }, onRetry);
@@ -157,7 +158,8 @@ export class MigrateTarget {
     this.#note(
       isMqttSession(queue)
         ? 'offline MQTT sessions do not expire while this command runs. The expiry timer of each session restarts when the command exits'
-        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. Connect a consumer to the queue before this command exits`,
+        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. This command ` +
+            'keeps the queue in use while it runs. Connect a consumer to the queue before this command exits',
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
     const repeat = async () => {

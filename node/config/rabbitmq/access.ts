@@ -119,5 +119,5 @@ export const accessRules: Rules = {
     ['local_filesystem', 'local', 'rabbit_definitions_import_local_filesystem'],
     'Warren imports only local files. Download the definitions before the node starts, and set definitions.file to their path',
   ),
-  'definitions.': unused('Warren imports the local definitions.file once, then watches the file and imports changes'),
+  'definitions.': unused('Warren imports the file named in definitions.file, and again whenever the file changes'),
 };
