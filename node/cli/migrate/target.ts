@@ -158,8 +158,8 @@ export class MigrateTarget {
     this.#note(
       isMqttSession(queue)
         ? 'offline MQTT sessions do not expire while this command runs. The expiry timer of each session restarts when the command exits'
-        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. This command ` +
-            'keeps the queue in use while it runs. Connect a consumer to the queue before this command exits',
+        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. To keep the ` +
+            'queue in use, connect a consumer to it before this command exits',
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
     const repeat = async () => {
