@@ -20,7 +20,7 @@ export const availabilitySettings = {
     200,
     50,
     600_000,
-    'If two nodes get "connection refused" from an unresponsive node, the process of that node has exited. In this case the node is fenced (treated as dead) after this long, instead of after node.dead.milliseconds.',
+    'How long the cluster waits before it treats a crashed node as dead. A node counts as crashed when two other nodes get "connection refused" from it. A node that is only unresponsive is treated as dead after node.dead.milliseconds instead.',
   ),
   'lease.milliseconds': integer(
     2500,
@@ -44,13 +44,13 @@ export const availabilitySettings = {
     500,
     10,
     60_000,
-    "If a node's wall clock and monotonic clock drift apart by more than this, the node assumes that its machine was suspended. The node then gives up its metadata lease (its time-limited permission to route messages).",
+    'A node detects that its machine was suspended by comparing the wall clock with the monotonic clock. If the clocks drift apart by more than this, the node gives up its metadata lease (its time-limited permission to route messages).',
   ),
   'lease.contact.milliseconds': integer(
     500,
     200,
     60_000,
-    'A node stops routing messages when no other node has heard from it for this long. Must be the same on all nodes.',
+    'A node must stay in contact with at least one other node. If no other node hears from it for this long, it stops routing messages. Must be the same on all nodes.',
   ),
   'balance.milliseconds': integer(
     250,

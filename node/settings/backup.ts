@@ -14,7 +14,7 @@ export const backupSettings = {
     4096,
     16,
     1_000_000,
-    'The maximum number of point-in-time copies of Raft groups that a node retains for running backups. Each backup needs one copy per group.',
+    'A running backup holds one point-in-time copy of each Raft group that it saves. This is the maximum total number of such copies on one node. A backup that would exceed the limit is rejected.',
   ),
 } as const satisfies Table;
 

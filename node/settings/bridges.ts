@@ -17,7 +17,7 @@ export const bridgeSettings = {
   ),
   'bridges.tls.folder': path(
     '',
-    'The directory that contains the certificate and key files that URIs of remote brokers may refer to.',
+    "The directory for the TLS certificate and key files that shovels and federation links use to connect to remote brokers. A broker's URI can name only files in this directory.",
   ),
   'bridges.idle.max': integer(
     1_024,
@@ -47,25 +47,25 @@ export const bridgeSettings = {
     4_096,
     1,
     100_000,
-    'The maximum number of concurrent HTTP requests that a process sends for pushes (deliveries of messages to HTTP endpoints). Half of this limit is reserved for pushes that have no request in flight.',
+    'The maximum number of concurrent HTTP requests that a process sends for pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight, so that busy pushes cannot starve the others.',
   ),
   'bridges.bytes.max': bytes(
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. Other memory limits are derived from this value. Read-ahead from streams by shovels and pushes is limited to half the value, but each shovel or push can always read one message. Message bodies over 256 KiB in shovels are limited to half the value. Messages from remote brokers are limited to half the value. When that memory is full, a reserve of the same size accepts one message per shovel or federation link.',
+    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. This value also sets three separate limits, each half its size. The first is for messages that shovels and pushes read ahead from streams; each shovel or push can always read one message. The second is for message bodies over 256 KiB in shovels. The third is for messages received from remote brokers. When the third limit is reached, each shovel or federation link can still receive one message, using a reserve that is also half this value.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
     0,
     64 * GiB,
-    'The maximum disk space that a process uses to buffer messages from remote brokers until memory is available for them.',
+    'When shovels and federation links run out of memory for messages from remote brokers, they buffer the messages on disk. This is the maximum size of that disk buffer per process.',
   ),
   'bridges.event.bytes.max': bytes(
     6_000_000,
     KiB,
     32 * MiB,
-    'The maximum size of a request that a push (a job that sends messages to an HTTP endpoint) sends in the lambda format (an AWS Lambda event).',
+    'A push (a job that sends messages to an HTTP endpoint) can format its requests as AWS Lambda events. This is the maximum size of one request in that format.',
   ),
   'bridges.answer.bytes.max': bytes(
     MiB,
@@ -77,7 +77,7 @@ export const bridgeSettings = {
     5_000,
     100,
     600_000,
-    "A push (a job that sends messages to an HTTP endpoint) hides each message from other consumers while sending it. The message stays hidden for up to the push's request timeout plus this time.",
+    "While a push (a job that sends messages to an HTTP endpoint) is sending a message, other consumers cannot receive that message, as with an SQS visibility timeout. This value is added to the push's request timeout to give the longest time that the message stays hidden.",
   ),
   'bridges.probe.milliseconds.max': integer(
     10_000,
@@ -89,7 +89,7 @@ export const bridgeSettings = {
     1_024,
     1,
     2_000,
-    'When the HTTP endpoint of a push is down, the push tests the endpoint with a different message on each attempt. The push chooses from this many messages at the head of the queue.',
+    'When the endpoint of a push (a job that sends messages to an HTTP endpoint) is down, the push checks for recovery by sending one message at a time. It tries a different message each time, chosen from this many messages at the head of the queue.',
   ),
   'bridges.retry.after.milliseconds.max': integer(
     3_600_000,
@@ -113,13 +113,13 @@ export const bridgeSettings = {
     MiB,
     16 * KiB,
     4 * MiB,
-    'The amount of message data that a shovel reads ahead from its source. This value also limits the unconfirmed data that all shovels in a process together send to one shard (a Raft group that stores queues).',
+    'The amount of message data that each shovel reads ahead from its source. The same value limits unconfirmed publishes: together, the shovels of a process can have this much data in flight to each shard (a Raft group that stores queues).',
   ),
   'bridges.shovel.patience.milliseconds': integer(
     1_000,
     100,
     600_000,
-    'If a shovel cannot forward messages for about this long, it reports why it is blocked. The shovel also returns the messages that it has read ahead to the source, except for the first message.',
+    'If a shovel cannot forward messages for about this long, it reports why it is blocked. The shovel then keeps only the first message that it has read, and returns the other messages to the source.',
   ),
   'bridges.shovel.reads.max': integer(
     4,
@@ -131,13 +131,13 @@ export const bridgeSettings = {
     256,
     1,
     20_000,
-    'Before a shovel forwards a message, it checks whether other shovels would route the message back in a loop. This is the maximum number of shovels that the check follows.',
+    "Before a shovel forwards a message, it traces the message's route through other shovels to detect a loop. This is the maximum number of shovels that it traces the route through.",
   ),
   'bridges.shovel.circle.queues.max': integer(
     65_536,
     1,
     10_000_000,
-    'Before a shovel forwards a message, it checks whether the message would loop. This is the maximum total number of queues, shovels and selector bindings that the check examines. If the check exceeds this limit, the shovel is blocked and does not forward the message.',
+    "Before a shovel forwards a message, it traces the message's route to detect a loop. This is the maximum total number of queues, shovels and bindings with selectors that it examines. If the route involves more, the shovel is blocked and does not forward the message.",
   ),
 } as const satisfies Table;
 

@@ -26,7 +26,7 @@ export const deadLetterSettings = {
     16_384,
     1,
     65_536,
-    'Dead letters are routed in batches, with one Raft log entry per batch. No more dead letters are added to a batch once it has this many destination queues.',
+    'Dead letters are routed in batches, with one Raft log entry per batch. A batch is complete when its dead letters have this many destination queues in total.',
   ),
 } as const satisfies Table;
 

@@ -16,7 +16,7 @@ export const encryptionSettings = {
     '',
     keyPattern,
     keyAllowed,
-    'The previous encryption key. After you change encryption.key, provide the previous key here the next time the node starts. If this is set and encryption.key is empty, the node decrypts its existing files and writes new files unencrypted.',
+    'The previous encryption key. To change the key, start the node with the new key in encryption.key and the previous key in this setting. To turn encryption off, set this and leave encryption.key empty: the node then decrypts its existing files and writes new files unencrypted.',
   ),
   'encryption.old.key.file': path('', 'A file that contains the value of encryption.old.key.'),
 } as const satisfies Table;

@@ -20,13 +20,13 @@ export const feedSettings = {
     1000,
     10,
     600_000,
-    'A node that reads a queue from a remote replica switches to another replica if the current replica applies no Raft log entries for this long while writes from the node are pending.',
+    'A node that reads a queue from a remote replica switches to another replica if the current one is stalled. A replica counts as stalled if it makes no progress for this long although the reading node has pending writes.',
   ),
   'feed.wait.milliseconds': integer(
     1000,
     10,
     60_000,
-    'When a node reads a queue from a remote replica, the replica may not yet have data that the node has already seen. This is how long the node waits for the replica to catch up.',
+    'When a node starts to read a queue from a replica on another node, that replica must be at least as up to date as the reading node. This is how long the reading node waits for a lagging replica to catch up.',
   ),
   'feed.retry.milliseconds': integer(
     100,
@@ -74,7 +74,7 @@ export const feedSettings = {
     8 * MiB,
     0,
     1024 * MiB,
-    'The memory limit for messages that remote replicas send to this node ahead of their delivery to consumers. With 0, the node fetches each message on demand.',
+    "When this node's consumers read a queue that is stored on other nodes, those nodes send messages in advance. This is the memory limit for those messages. With 0, the node fetches each message only when a consumer needs it.",
   ),
 } as const satisfies Table;
 

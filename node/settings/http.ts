@@ -75,14 +75,14 @@ export const httpSettings = {
   'sns.signed': choice(
     'all',
     ['all', 'http'],
-    'Which SNS notifications are signed: all of them (all), or only notifications to HTTP and HTTPS endpoints (http). Not signing notifications to queues saves one RSA signature per publish.',
+    'Which SNS notifications are signed. With all, every notification is signed. With http, notifications to HTTP and HTTPS endpoints are signed but notifications to queues are not, which saves one RSA signature per publish.',
   ),
   'sns.subscriptions.max': integer(500, 1, 2_000, 'The maximum number of subscriptions per SNS topic.'),
   'sns.window.bytes': bytes(
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    "Limits how much data one user can have in flight from SNS topics to their subscriptions. A message counts toward the limit once for each subscription that receives it. At the limit, the user's further publishes wait.",
+    "The maximum total size of one user's SNS messages that are still being passed from topics to their subscriptions. A message counts once per subscription, so a 1 KiB message for ten subscriptions counts as 10 KiB. At the limit, the user's further publishes wait.",
   ),
   'http.connections.max': integer(
     4096,
@@ -113,7 +113,7 @@ export const httpSettings = {
     0,
     0,
     1_000_000_000,
-    'The maximum number of JSON values in one HTTP request; each object or array counts as four values. 0 allows one value for every four bytes of http.body.bytes.max.',
+    'The maximum number of JSON values in one HTTP request. Each object or array counts as four values. With 0, the limit is http.body.bytes.max divided by 4.',
   ),
   'http.body.depth.max': integer(
     1000,
@@ -149,13 +149,13 @@ export const httpSettings = {
     8 * KiB,
     1 * KiB,
     1 * MiB,
-    'The maximum size of the Warren-Properties response header when a client receives a message over HTTP in raw format. Clients and proxies must accept headers of this size.',
+    'When a client receives a message over HTTP with "encoding": "raw", the message properties are returned in the Warren-Properties header. This is the maximum size of that header. Clients and proxies must accept headers of this size.',
   ),
   'http.record.properties.bytes.max': bytes(
     2 * MiB,
     64 * KiB,
     64 * MiB,
-    "The maximum total size of a Kafka record's key and headers in an HTTP response. Above the limit, the largest of these fields are omitted, and x-kafka-problem lists the omitted fields.",
+    "The maximum total size of a Kafka record's key and headers in an HTTP response. If a record exceeds the limit, the response omits the largest items among its key and headers, and names them in x-kafka-problem.",
   ),
   'http.restore.properties.bytes.max': bytes(
     1 * MiB,
@@ -173,7 +173,7 @@ export const httpSettings = {
     100_000,
     1,
     10_000_000,
-    'An HTTP request that searches for messages returns its results after examining this many messages. The client continues the search with the cursor in the response.',
+    'The maximum number of messages that one HTTP search request examines. At the limit, the request returns the matches found so far, with a cursor that the client uses to continue the search.',
   ),
   'http.find.bytes.max': bytes(
     1 * MiB,
@@ -222,6 +222,6 @@ export const httpSettings = {
     1 * MiB,
     64 * KiB,
     64 * MiB,
-    'The web UI receives management API responses as live updates. This is the maximum size of one response.',
+    'The maximum size of one management API response that the node sends to the web UI as a live update.',
   ),
 } as const satisfies Table;

@@ -32,7 +32,7 @@ export const kafkaSettings = {
       9092,
       0,
       65535,
-      'The port for Kafka clients without TLS; 0 disables the port. If kafka.port is not set, the node listens on port 9092, unless that port is in use or amqp.port is 0.',
+      'The port for Kafka clients without TLS. 0 disables the port. If you do not set kafka.port, the node tries port 9092. It skips this default port if the port is already in use or if amqp.port is 0.',
     ),
   ),
   'kafka.address': common(
@@ -137,7 +137,7 @@ export const kafkaSettings = {
     4 * MiB,
     64 * KiB,
     16 * MiB,
-    "The maximum stored size of one Kafka consumer group's members and assignments. Also the maximum size of an offset commit.",
+    'The maximum size of the member list and partition assignments that are stored for one Kafka consumer group. The same limit applies to each offset commit.',
   ),
   'kafka.group.delay.milliseconds': integer(
     500,
@@ -162,13 +162,13 @@ export const kafkaSettings = {
     20_000,
     1,
     200_000,
-    'The maximum number of partitions that a Kafka consumer group with group.protocol=consumer can subscribe to.',
+    'The maximum total number of partitions in the topics that one Kafka consumer group subscribes to. Applies to groups with group.protocol=consumer.',
   ),
   'kafka.groups.bytes.max': bytes(
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'The maximum total stored size of the Kafka consumer groups with group.protocol=consumer that one process coordinates. Each subscribed partition adds 32 bytes to this size. Memory use is higher: up to 2 KiB per partition.',
+    'The maximum total stored size of all Kafka consumer groups that one process coordinates. Only groups with group.protocol=consumer count. Each partition that a group subscribes to counts as 32 bytes, although it can use up to 2 KiB of memory.',
   ),
   'kafka.group.pattern.size.max': integer(
     2_000,
@@ -192,7 +192,7 @@ export const kafkaSettings = {
     160_000,
     16,
     1_600_000,
-    "The maximum number of Kafka transactional IDs per virtual host. The IDs are spread over 16 buckets, each with a sixteenth of this limit. When a bucket is full, a new ID replaces the bucket's least recently used ID.",
+    'The maximum number of Kafka transactional IDs per virtual host. To make space for a new ID, the node removes a least recently used ID. This can happen before the total reaches the limit, because the IDs are divided into 16 sets that each get a sixteenth of the limit.',
   ),
   'kafka.transaction.id.bytes.max': integer(
     512,
@@ -210,7 +210,7 @@ export const kafkaSettings = {
     1_000_000,
     1_000,
     10_000_000,
-    'Each Raft group tracks Kafka transactions in an internal table. This is the maximum number of rows in the table. An open or aborted transaction uses one row per partition, and more rows for its pending offset commits. Each row uses about 150 bytes of memory.',
+    'The maximum number of rows in the table in which each Raft group tracks open and aborted Kafka transactions. A transaction needs one row for each partition that it writes to, and further rows for its pending offset commits. Each row uses about 150 bytes of memory.',
   ),
   'kafka.partitions': integer(
     1,

@@ -39,7 +39,7 @@ export const mqttSettings = {
   ),
   'mqtt.certificate.client.id': certificateField(
     '',
-    "The field of an MQTT client's certificate that must match the client ID, if the certificate contains that field. If empty, the client ID is not checked.",
+    'Restricts an MQTT client to the client ID in its TLS certificate. The value names the certificate field, such as common-name, that the client ID must match. The client ID is not checked if this setting is empty or the certificate lacks the field.',
   ),
   'mqtt.connections.max': integer(20_000, 1, 1_000_000, 'The maximum number of MQTT connections to this node.'),
   'mqtt.session.expiry.seconds': integer(
@@ -97,7 +97,7 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received packets across all MQTT connections. Above the limit, large packets are received one at a time. Unprocessed packets from clients that have disconnected have a separate memory limit of the same size.',
+    'The memory limit for partially received packets across all MQTT connections. Above the limit, connections take turns to receive large packets. A second limit of the same size applies to packets that are still unprocessed after their client has disconnected.',
   ),
   'mqtt.backlog.bytes.max': bytes(
     64 * KiB,
@@ -121,6 +121,6 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for messages that wait for slow MQTT clients with clean sessions. A large message body counts once, even if several clients wait for it. When memory use exceeds this limit (75% of it for QoS 0 messages), the backlog allowed per client drops from mqtt.subscriber.bytes.max to mqtt.write.buffer.bytes.',
+    "The memory limit per process for messages that wait for slow MQTT clients with clean sessions. Above the limit, each client's maximum backlog is lowered from mqtt.subscriber.bytes.max to mqtt.write.buffer.bytes. For QoS 0 messages, the lower maximum already applies at 75% of the limit. A large message body counts once, even if several clients wait for it.",
   ),
 } as const satisfies Table;

@@ -31,7 +31,7 @@ export const nodeSettings = {
     0,
     0,
     99,
-    'The number of this node. 0 means the number that cluster.nodes lists for node.name, or 1 if cluster.nodes is empty.',
+    'The number that identifies this node in the cluster. With 0, the node looks up its number by node.name in cluster.nodes, or uses 1 if cluster.nodes is empty.',
   ),
   'node.zone': common(
     text(

@@ -79,7 +79,7 @@ export const oauthSettings = {
     64 * KiB,
     1 * KiB,
     1 * MiB,
-    'The maximum size of an OAuth 2 token. To leave space for a token, this size is added to the limit on the data that a client may send before it logs in.',
+    'The maximum size of an OAuth 2 token. The amount of data that a client may send before it logs in is raised by this size, so that a token fits.',
   ),
   'oauth.verify.aud': choice(
     'true',

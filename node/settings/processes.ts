@@ -17,7 +17,7 @@ export const processSettings = {
     1,
     1,
     1_000,
-    'Each process of a node has its own ports for Kafka clients and for other nodes. This is the increment between the port numbers of consecutive processes. For example, with 10, process 1 uses port 9092 and process 2 uses port 9102.',
+    'On a node with several processes, each process needs its own Kafka ports and its own port for other nodes. Each process adds this number to the ports of the previous process. For example, with 10, process 1 uses port 9092 and process 2 uses port 9102.',
   ),
   'process.restart.milliseconds': integer(
     1_000,
@@ -41,6 +41,6 @@ export const processSettings = {
     10_000,
     1,
     1_000_000,
-    'The maximum number of new connections per port that can wait to be accepted by a process, on a node with several processes. Further connections are closed.',
+    'On a node with several processes, each new client connection is handed to one of the processes. This is the maximum number of connections per port that can wait for that handover. Further connections are closed.',
   ),
 } as const satisfies Table;

@@ -20,7 +20,7 @@ export const publishingSettings = {
     4 * MiB,
     0,
     1 * GiB,
-    'When only large messages are being published, a node may exceed publish.batches.inflight.max until this many bytes are in flight to one shard (a Raft group that stores queues). With 0, the node never exceeds publish.batches.inflight.max.',
+    'A node normally has at most publish.batches.inflight.max batches in flight to one shard (a Raft group that stores queues). If only large messages are being published, the node sends additional batches until this many bytes are in flight. 0 disables the additional batches.',
   ),
   'publish.window.bytes': bytes(
     16 * MiB,
@@ -44,13 +44,13 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'Before a new subscription (for example, over MQTT) starts, the node waits for the other Warren processes in the cluster to forward the messages that were already published. This is the maximum wait for an unresponsive process.',
+    'Before a new subscription (for example, over MQTT) starts, the node asks every other process in the cluster to finish forwarding earlier messages. If a process does not respond within this time, the subscription starts anyway.',
   ),
   'broadcast.backlog.max': integer(
     100_000,
     1,
     1_000_000,
-    'The maximum number of messages waiting for publish/subscribe subscribers, per process and virtual host. Above the limit, transient (QoS 0) messages are dropped, and STOMP and Redis subscribers are disconnected.',
+    'The maximum number of published messages that can wait to be distributed to MQTT, STOMP and Redis subscribers, per process and virtual host. Above the limit, transient (QoS 0) messages are dropped, and STOMP and Redis subscribers are disconnected.',
   ),
   'retained.messages.max': integer(
     100_000,
@@ -68,13 +68,13 @@ export const publishingSettings = {
     5,
     0,
     1000,
-    'A node delays consumer acknowledgements by up to this long so that it can replicate them in batches. The delay applies only while the consumer can still receive more messages. 0 disables the delay.',
+    'A node delays consumer acknowledgements by up to this long so that it can replicate them in batches. There is no delay if the consumer cannot receive more messages until its acknowledgements are processed. 0 disables the delay.',
   ),
   'large.bytes.at.once': bytes(
     512 * KiB,
     64 * KiB,
     1 * GiB,
-    'The chunk size for large messages. Under load, the node reads and delivers a message that exceeds this size one chunk at a time.',
+    'When the node is busy, it reads a large message for a consumer in chunks of this size and pauses between the chunks (see large.rest.milliseconds).',
   ),
   'large.rest.milliseconds': integer(
     3,
@@ -86,13 +86,13 @@ export const publishingSettings = {
     50,
     0,
     1000,
-    'Under load, the node replicates a large published message in 256 KiB chunks and pauses after each chunk. Each pause lasts as long as the chunk took to send, up to this maximum. 0 disables the pauses.',
+    'A busy node replicates a large published message in 256 KiB chunks and pauses between them. If a chunk took 10 ms to send, the node pauses for 10 ms. This is the maximum length of one pause. 0 disables the pauses.',
   ),
   'large.parts.at.once': integer(
     4,
     0,
     1000,
-    'A large published message is sent in 256 KiB chunks. The node sends this many chunks before it starts to pause between chunks (see large.part.rest.milliseconds.max).',
+    'A busy node replicates a large published message in 256 KiB chunks with pauses between them (see large.part.rest.milliseconds.max). This many chunks are sent before the first pause.',
   ),
 } as const satisfies Table;
 

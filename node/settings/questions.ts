@@ -14,13 +14,13 @@ export const questionSettings = {
     4 * MiB,
     64 * KiB,
     64 * MiB,
-    'The maximum size of a response to a request between nodes.',
+    'The maximum size of the response when one node requests information from another, such as a list of connections.',
   ),
   'question.piece.bytes': bytes(
     64 * KiB,
     4 * KiB,
     1 * MiB,
-    'The chunk size in which a node sends a response to another node. Also the maximum size of a request between nodes.',
+    'When a node answers a request from another node, it splits the response into chunks of this size. A request must fit into one chunk.',
   ),
   'question.waiting.max': integer(
     256,
@@ -32,7 +32,7 @@ export const questionSettings = {
     32 * MiB,
     1 * MiB,
     1024 * MiB,
-    'The maximum total size of the responses that this node buffers until other nodes have received them.',
+    'When this node answers a request from another node, it keeps the response in memory until the other node has received it. This is the maximum total size of those responses.',
   ),
   'question.retry.milliseconds': integer(
     500,

@@ -11,7 +11,7 @@ export const redisSettings = {
     '',
     /^[^\0]{0,255}$/,
     'a name of at most 255 characters',
-    "The virtual host for Redis databases 0 to 15, unless the client's user name specifies a virtual host. Defaults to default.vhost.",
+    'The virtual host for Redis clients that do not select one with a user name of the form VHOST:USER. It contains their Redis databases 0 to 15. Defaults to default.vhost.',
   ),
   'redis.anonymous': choice(
     'on',
@@ -34,7 +34,7 @@ export const redisSettings = {
     1_800_000,
     0,
     86_400_000,
-    'How long a Redis worker may leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements or read stream entries. The effective timeout is the larger of this value and amqp.send.timeout.milliseconds. Setting amqp.send.timeout.milliseconds to 0 disables both timeouts.',
+    'The node disconnects a Redis client that does not read its replies within amqp.send.timeout.milliseconds. This setting allows a longer time for workers: clients that have popped or moved list elements or read stream entries. A worker gets the longer of the two timeouts. If amqp.send.timeout.milliseconds is 0, neither timeout applies.',
   ),
   'redis.drain.milliseconds': integer(
     60_000,
@@ -52,13 +52,13 @@ export const redisSettings = {
     1_024,
     2,
     4_096,
-    'The maximum number of keys in one Redis pop or XREAD command. The limit also applies to the keys that a connection watches and to the channels in PUBSUB NUMSUB.',
+    'The maximum number of keys in one Redis pop or XREAD command. This is also the maximum number of keys that one connection can WATCH, and of channels in one PUBSUB NUMSUB command.',
   ),
   'redis.watched.keys.max': integer(
     65_536,
     16,
     1_000_000,
-    'The maximum total number of keys that the Redis clients of one process can WATCH or wait for in blocking commands. When the limit is reached, each client can still watch or wait for up to eight keys.',
+    'The maximum total number of keys that the Redis clients of one process can WATCH or wait for in blocking commands. Each client is always allowed eight keys, even if the total has reached this limit.',
   ),
   'redis.reply.elements.max': integer(
     1_000_000,
@@ -80,18 +80,23 @@ export const redisSettings = {
     15_000,
     'The maximum number of entries that one XREADGROUP, XAUTOCLAIM or XPENDING command returns, or that one XCLAIM command can specify.',
   ),
-  'redis.locks.max': integer(10_000, 0, 100_000, 'The maximum number of Redis locks per virtual host.'),
+  'redis.locks.max': integer(
+    10_000,
+    0,
+    100_000,
+    'The maximum number of Redis locks (keys set with SET NX) per virtual host.',
+  ),
   'redis.subscriptions.max': integer(
     100_000,
     8,
     1_000_000,
-    'The maximum total number of Redis channel and pattern subscriptions per process and virtual host. When the limit is reached, each client can still have up to eight subscriptions.',
+    'The maximum total number of Redis channel and pattern subscriptions per process and virtual host. Each client is always allowed eight subscriptions, even if the total has reached this limit.',
   ),
   'redis.patterns.max': integer(
     10_000,
     0,
     100_000,
-    'The maximum number of distinct Redis subscription patterns per process and virtual host. Every published message is compared with all patterns. A complex pattern counts as several patterns: the count increases by one for each [ character and for each byte between the first and last asterisk.',
+    'The maximum number of distinct Redis subscription patterns per process and virtual host. The limit exists because every published message is compared with all patterns. A complex pattern counts extra: one more for each [ character, and one more for each byte between its first and last asterisk.',
   ),
   'redis.subscriber.bytes.max': bytes(
     32 * MiB,
@@ -103,7 +108,7 @@ export const redisSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for Pub/Sub messages that wait for slow Redis clients. A large message body counts once, even if several clients wait for it. Above the limit, the backlog of each client is capped at redis.write.buffer.bytes.',
+    'The memory limit per process for Pub/Sub messages that wait for slow Redis clients. Above the limit, the node disconnects clients whose backlog has reached redis.write.buffer.bytes. A large message body counts once, even if several clients wait for it.',
   ),
   'redis.replies.bytes.max': bytes(
     512 * MiB,
@@ -145,13 +150,13 @@ export const redisSettings = {
     1 * MiB,
     16 * KiB,
     16 * MiB,
-    "The node pauses reading from a Redis client when the client's queued commands reach this total size. For a client that is blocked or is not reading its replies, redis.pipeline.bytes.max applies instead. This value also limits the total size of the commands that run concurrently for one client.",
+    'The maximum total size of the commands that the node reads ahead from one Redis client. At the limit, the node pauses reading from the client. The commands that run concurrently for one client are also limited to this total size. While a client is blocked or is not reading its replies, the read-ahead limit is redis.pipeline.bytes.max instead.',
   ),
   'redis.assembly.bytes.max': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for incoming commands across all Redis connections. Above the limit, large commands are received one at a time. Unprocessed commands from clients that have disconnected have a separate memory limit of the same size.',
+    'The memory limit for incoming commands across all Redis connections. Above the limit, connections take turns to receive large commands. A second limit of the same size applies to commands that are still unprocessed after their client has disconnected.',
   ),
   'redis.write.buffer.bytes': bytes(
     256 * KiB,

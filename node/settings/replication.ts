@@ -47,7 +47,7 @@ export const replicationSettings = {
     3,
     1,
     100,
-    'When the connection to a Raft leader breaks, one follower starts an election immediately. The next follower waits this many Raft ticks before it starts its own election.',
+    'When the connection to a Raft leader breaks, one designated follower starts an election immediately. The other followers wait this many Raft ticks before they start an election themselves.',
   ),
   'raft.append.bytes.max': bytes(
     1 * MiB,
@@ -113,7 +113,7 @@ export const replicationSettings = {
     1000,
     1,
     1_000_000,
-    'While a Raft leader catches up with changes to queues, bindings and other cluster metadata, it buffers batches of published messages. This is the maximum number of buffered batches. The leader rejects further batches.',
+    'A Raft leader cannot store a batch of published messages until it has the cluster metadata (such as queues and bindings) that the batch was routed with. This is the maximum number of batches that can wait for that metadata. The leader rejects further batches.',
   ),
 } as const satisfies Table;
 

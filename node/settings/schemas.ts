@@ -31,6 +31,6 @@ export const schemaSettings = {
     256,
     /^.+$/,
     'virtual host names, separated by commas',
-    'Users who can read a queue or topic in any of these virtual hosts may see all schemas in the schema registry. The web UI then decodes records only in these virtual hosts. If empty, only users who can see every virtual host may see the schemas.',
+    'The virtual hosts that use the schema registry. A user who can read a queue or topic in any of them may see all schemas in the registry. The web UI decodes records only in the listed virtual hosts. If the list is empty, only users who can see every virtual host may see the schemas.',
   ),
 } as const satisfies Table;

@@ -46,7 +46,7 @@ export const statisticsSettings = {
     2_000,
     0,
     1_000_000,
-    'The maximum number of time series that are kept for topic charts. Each series covers the last ten minutes. An active topic uses two series, plus one series for the lag of each consumer group.',
+    'The maximum number of time series that are kept for the ten-minute charts of topics. Each active topic needs two series, and one more for each of its consumer groups. For example, a topic with three consumer groups needs five series.',
   ),
   'statistics.lags.max': integer(
     1_000,
@@ -58,13 +58,13 @@ export const statisticsSettings = {
     3_600_000,
     100,
     30 * 86_400_000,
-    'How long a finding (a problem that Warren reports) remains listed after an internal error, after a queue discarded messages, or after a push (a job that sends messages to an HTTP endpoint) failed.',
+    'How long Warren keeps listing a finding (a detected problem) about a past event. The events are internal errors, messages that a queue discarded, and failures of a push (a job that sends messages to an HTTP endpoint).',
   ),
   'findings.failures.wanted': integer(
     3,
     0,
     3,
-    'The number of node failures that a cluster of five or more nodes should survive. Warren reports a finding (a warning) if the cluster tolerates fewer failures but could be configured to tolerate more without adding nodes.',
+    'The number of simultaneous node failures that you want the cluster to survive. Warren shows a warning if the cluster survives fewer failures and already has enough nodes to survive more, for example with a higher replication factor. Applies only to clusters of five or more nodes.',
   ),
   'findings.push.milliseconds': integer(
     5_000,

@@ -23,7 +23,7 @@ export const stompSettings = {
     64,
     /^[^\0]{1,255}$/,
     'host names, separated by commas, or * for all',
-    'If the host header of a STOMP client matches one of these names, the client connects to the virtual host in stomp.vhost. For example, list the host name that clients use to reach the nodes.',
+    "A STOMP client selects a virtual host with its host header, but many clients put the server's host name in that header. List those host names here. A client that sends a listed name connects to the virtual host in stomp.vhost.",
   ),
   'stomp.anonymous': choice(
     'on',
@@ -76,7 +76,7 @@ export const stompSettings = {
     32,
     1,
     1_000,
-    'The maximum number of overlapping subscriptions per STOMP connection that receive messages directly, without a queue. Subscriptions overlap if they use the same topic or overlapping wildcard patterns. Above the limit, each new overlapping subscription gets its own queue.',
+    'The maximum number of STOMP topic subscriptions on one connection that can match the same message and receive it directly, without a queue. Subscriptions count together if they use the same topic or overlapping wildcard patterns. Further subscriptions still work, but each gets its own queue.',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'The maximum number of destinations in one STOMP frame.'),
   'stomp.browse.messages.max': integer(
@@ -114,7 +114,7 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, large frames are received one at a time. Unprocessed frames from clients that have disconnected have a separate memory limit of the same size.',
+    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, connections take turns to receive large frames. A second limit of the same size applies to frames that are still unprocessed after their client has disconnected.',
   ),
   'stomp.backlog.bytes.max': bytes(
     64 * KiB,
@@ -138,6 +138,6 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for topic messages that wait for slow STOMP clients with ack:auto. A large message body counts once, even if several clients wait for it. Above the limit, the backlog of each client is capped at stomp.write.buffer.bytes.',
+    'The memory limit per process for topic messages that wait for slow STOMP clients with ack:auto. Above the limit, the node disconnects clients whose backlog has reached stomp.write.buffer.bytes. A large message body counts once, even if several clients wait for it.',
   ),
 } as const satisfies Table;

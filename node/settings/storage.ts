@@ -9,20 +9,20 @@ export const storageSettings = {
       2 * GiB,
       1 * MiB,
       1024 * GiB,
-      'Publishers are blocked when free disk space on any node falls below this value, or below a tenth of the disk if that is smaller. Consumers continue to receive messages.',
+      "Publishers are blocked when free disk space on any node falls below this value. Consumers continue to receive messages. On a small disk, the threshold is lowered to 10% of the disk's size.",
     ),
   ),
   'disk.reserve.bytes': bytes(
     256 * MiB,
     1 * MiB,
     1024 * GiB,
-    'The node stops storing any new messages when its free disk space falls below this value, or below 2% of the disk if that is smaller.',
+    "When free disk space falls below this value, the node stops writing messages to disk, even messages that it has already received. This is a last resort after disk.free.bytes.min has blocked publishers. On a small disk, the threshold is lowered to 2% of the disk's size.",
   ),
   'disk.alarm.memory.bytes': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for messages from publishers that are blocked by a disk alarm. Above the limit, further publishes fail with an error.',
+    'During a disk alarm, messages that blocked publishers have already sent wait in memory. This is the maximum total size of those messages per process. Above the limit, further publishes fail with an error.',
   ),
   'disk.check.milliseconds': integer(1000, 50, 60_000, 'The interval at which the node checks its free disk space.'),
   'disk.stall.milliseconds': integer(
@@ -35,13 +35,13 @@ export const storageSettings = {
     20,
     1,
     100,
-    'The percentage of time that background work (copying, compaction, repair and re-encryption) may use while the node is receiving messages. Copying and compaction use more when they fall behind.',
+    'While the node is receiving messages, it pauses background work so that the work runs for at most this percentage of the time. Background work is copying data, compaction, repair and re-encryption. Copying and compaction may exceed the percentage when they fall behind.',
   ),
   'background.rest.milliseconds': integer(
     100,
     1,
     1000,
-    'The maximum time that background work, such as compaction, pauses after processing about 1 MiB of data.',
+    'Background work, such as compaction, pauses after about each 1 MiB of data to stay within background.percent. This is the maximum length of one pause.',
   ),
   'log.file.bytes': bytes(
     32 * MiB,
@@ -72,7 +72,7 @@ export const storageSettings = {
     16 * MiB,
     0,
     1 * GiB,
-    'The size of a spare file that the node empties when the disk is full, so that it can still start, process acknowledgements and free up space. The file never uses more than 2% of the disk.',
+    'The node reserves this much disk space in a spare file. When the disk is full, the node releases that space so that it can still start, process acknowledgements and delete data. The file never uses more than 2% of the disk.',
   ),
   'log.volatile.waiting.bytes': bytes(
     16 * MiB,
