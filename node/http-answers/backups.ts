@@ -10,7 +10,7 @@ export const BackupSource = v.object({
   restoring: about(flag, 'True if a full restore into this cluster has not finished.'),
   rescued_logs: about(
     v.nullable(v.array(v.object({ group: integer, term: integer, index: integer }))),
-    'For a node in rescue mode (started alone to recover its data), the position at which each of its Raft logs ended. Null if the node is a normal cluster member.',
+    'The term and index at which each Raft log of this node ended. Null unless the node is in rescue mode, which means that it was started alone to recover its data.',
   ),
   damaged: about(v.array(integer), 'The Raft groups whose replicas on this node are damaged.'),
   groups: about(v.array(integer), 'The Raft groups that store queues or streams.'),
@@ -32,11 +32,11 @@ export const RestoreRun = v.object({
         backup: text,
         began: about(
           integer,
-          'The start time of the restore, which also serves as its ID. A later restore of the same backup has a different ID and adds the messages again.',
+          'The start time of the restore, which also serves as its ID. If you restore the same backup again later, the new restore has a different ID, so it adds the messages a second time.',
         ),
         isAlone: about(
           flag,
-          'True if the restore has passed its initial check that the cluster is empty. The restore may have added data since the check.',
+          'True if the restore has confirmed that the cluster was empty at its start. A resumed restore skips that check, because it may already have added data.',
         ),
         queuesDone: about(
           v.optional(integer),
@@ -55,11 +55,11 @@ export type RestoreSubscriptions = Shape<typeof RestoreSubscriptions>;
 
 export const RestoreSite = v.object({
   cluster_id: text,
-  restored: about(v.nullable(text), 'The backup used by the most recently finished full restore, or null.'),
-  consumed: about(v.nullable(text), 'A queue that has a consumer, or null if there is none.'),
+  restored: about(v.nullable(text), 'The backup that was last restored in full, or null if there is none.'),
+  consumed: about(v.nullable(text), 'If any queue has a consumer, one example of such a queue. Otherwise null.'),
   occupied: about(
     v.nullable(text),
-    'A queue or stream that contains messages, or null if the cluster has no messages.',
+    'If the cluster is not empty, one example of a queue or stream that contains messages. Otherwise null.',
   ),
 });
 export type RestoreSite = Shape<typeof RestoreSite>;
@@ -67,7 +67,7 @@ export type RestoreSite = Shape<typeof RestoreSite>;
 export const RestoreState = v.object({
   state: about(
     v.picklist(['absent', 'free', 'taken', 'restoring', 'open']),
-    "The restore state. `taken` means that the queue or stream contains messages that are not from this backup. `open` means that the stream's restore has finished.",
+    "The restore state. `taken` means that the queue or stream contains messages that are not from this backup. `open` applies only to a stream, and means that its restore has finished.",
   ),
   position: about(
     integer,
@@ -78,11 +78,11 @@ export const RestoreState = v.object({
   run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
   rival: about(
     v.nullable(text),
-    'If a different, unfinished restore is writing to this queue or stream, the backup that it is restoring. Otherwise null.',
+    'Null unless another restore into this queue or stream is unfinished. In that case, the backup that the other restore uses.',
   ),
   has_readers: about(
     flag,
-    'True if the stream has consumers and no records have been restored into it yet. Kafka and Redis clients do not count as consumers.',
+    'True if the stream has consumers, not counting Kafka and Redis clients. Always false once records have been restored into the stream.',
   ),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });

@@ -56,7 +56,7 @@ export const Consumer = v.object({
     ack_rate: about(number, 'Acknowledgements per second.'),
     next_offset: about(
       v.nullable(integer),
-      'For a stream consumer, the offset before which all records are acknowledged.',
+      'The position of a stream consumer. The consumer has acknowledged all records before this offset.',
     ),
     selector: about(
       text,

@@ -189,7 +189,7 @@ export const ClusterView = about(
           voters,
           target: about(
             v.nullable(voters),
-            'The nodes that will hold the replicas after a move. Null if no replica is being moved.',
+            'While replicas are being moved, the nodes that will hold the replicas afterward. Otherwise null.',
           ),
           leader: about(integer, "The leader's node number. 0 means that no leader is known."),
         }),

@@ -9,7 +9,7 @@ export const Problem = v.object({
     reason: about(text, 'A description of the problem and how to fix it.'),
     detail: about(
       text,
-      "Describes which object was not found, when `error` and `reason` contain only RabbitMQ's generic not-found text.",
+      "Which object was not found. Present when `error` and `reason` contain only RabbitMQ's generic not-found text.",
     ),
   }),
 });

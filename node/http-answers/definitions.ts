@@ -3,13 +3,13 @@
 import * as v from 'valibot';
 import { about, flag, integer, optional, type Shape, table, text, texts } from './parts.ts';
 
-const vhost = v.optional(about(text, 'The virtual host. Omitted in the definitions of a single virtual host.'));
+const vhost = v.optional(about(text, 'The virtual host. Omitted when a single virtual host is exported.'));
 const ignored = v.pipe(v.unknown(), v.description('Accepted for compatibility with RabbitMQ. It has no effect.'));
 const limits = v.record(text, integer);
 const accounts = v.optional(
   about(
     table,
-    "For an SQS queue, maps each AWS account ID in the queue's ARNs to the virtual host that the ID represents. A null value represents the queue's own virtual host.",
+    "For an SQS queue. In Warren, the AWS account ID in an ARN stands for a virtual host. Each key of this object is an account ID in the queue's ARNs, and the value is that virtual host. Null means the queue's own virtual host.",
   ),
 );
 
@@ -40,7 +40,7 @@ const item = {
     inactive: v.optional(
       about(
         flag,
-        'True if the push cannot run, because its stored definition is unreadable or its user was deleted. Imports skip inactive items.',
+        'True if this parameter defines a push (an HTTP delivery job) that cannot run, because its stored definition is unreadable or its user was deleted. An import skips such a parameter.',
       ),
     ),
     accounts,
@@ -89,7 +89,7 @@ export const Imported = v.object({
   warnings: v.optional(
     about(
       texts,
-      'Warnings, such as imported pushes and shovels that cannot run in this cluster, or users that were assigned to shovels automatically.',
+      'Warnings. For example, an imported push or shovel cannot run in this cluster, or a shovel specifies no user and Warren chose one for it.',
     ),
   ),
 });
@@ -101,6 +101,6 @@ export const ImportCheck = v.object({
   unsupported: about(texts, 'Problems that make the import fail unless `?skip=unsupported` is set.'),
   skipped: about(texts, 'The items that would be skipped, with the reasons.'),
   warnings: texts,
-  is_complete: about(v.boolean(), 'False if the check stopped early because it found too many problems.'),
+  is_complete: about(v.boolean(), 'False if Warren found too many problems and did not check the rest of the file.'),
 });
 export type ImportCheck = Shape<typeof ImportCheck>;

@@ -45,7 +45,7 @@ export type MqttSession = Shape<typeof MqttSession>;
 export const ImportedRetained = v.object({
   payload: about(
     text,
-    'The payload of the retained message that was imported from another broker, in base64. Empty if the MQTT topic has no retained message, or if a client published its retained message in this cluster.',
+    'The payload of the retained message that was imported from another broker, in base64. Empty if the MQTT topic has no imported retained message. A message that a client published to this cluster does not count as imported.',
   ),
 });
 export type ImportedRetained = Shape<typeof ImportedRetained>;

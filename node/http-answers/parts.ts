@@ -37,7 +37,7 @@ export const arrayOf = <Item extends v.GenericSchema>(item: Item) => v.array(ite
 export const anyOf = <const Forms extends v.UnionOptions>(...forms: Forms) => v.union(forms);
 
 export const pageFields = {
-  filtered_count: about(integer, 'The number of rows that match `name`, across all pages.'),
+  filtered_count: about(integer, 'The number of rows that match the query parameter `name`, across all pages.'),
   item_count: integer,
   page: integer,
   page_count: integer,

@@ -36,7 +36,7 @@ export const Push = v.object({
       integer,
       'The number of records that the source stream deleted because of its retention limits before they could be sent.',
     ),
-    in_flight: about(integer, 'The number of requests that are waiting for a response.'),
+    in_flight: about(integer, 'The number of HTTP requests that the target has not answered yet.'),
     last_answer: v.object({
       at: time,
       status: about(v.nullable(integer), 'The HTTP status. Null means that there was no response.'),

@@ -25,7 +25,7 @@ export const Redrive = v.object({
   moved: integer,
   on_their_way: about(
     integer,
-    'The number of messages that the redrive has removed from the dead-letter queue but that have not reached their destination queue yet.',
+    'The number of messages in transit: they have left the dead-letter queue, but have not reached their destination queue yet.',
   ),
   started_at: time,
 });
@@ -60,7 +60,7 @@ export const StreamGroup = v.object({
   behind: known,
   behind_max: about(
     known,
-    'The lag, assuming that the group starts at the first record if it has no committed offset.',
+    'The lag of the group. If the group has no committed offset, the lag is counted from the first record.',
   ),
 });
 export type StreamGroup = Shape<typeof StreamGroup>;
@@ -73,14 +73,14 @@ export const MessageBalance = v.object({
       acknowledged: integer,
       moved: about(
         integer,
-        'Messages moved by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange.',
+        'The number of messages moved by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange.',
       ),
       dead_lettered: integer,
       expired: integer,
       dropped_at_limit: integer,
       rejected: about(
         integer,
-        'Messages that a consumer rejected or that reached the delivery limit. Also includes messages that a shovel or a delayed-message exchange could not route to any queue.',
+        'The number of messages that a consumer rejected or that reached the delivery limit. It also counts messages that a shovel or a delayed-message exchange could not route to any queue.',
       ),
       purged: integer,
       deleted_with_queue: integer,
@@ -144,12 +144,12 @@ export const Queue = v.object({
     ),
     last_offset: about(
       integer,
-      'For a stream with transactions, the offset where reading starts when a consumer specifies the position `last`.',
+      'For a stream with transactions, the offset where reading starts when a consumer sets `x-stream-offset` to `last`.',
     ),
     behind: about(known, 'For a stream, the lag of its slowest consumer or Redis consumer group.'),
     message_balance: about(
       MessageBalance,
-      'The number of messages received, currently stored and removed. Omitted when queues are listed.',
+      'Counts of the messages that the queue has received, still holds and has removed. Omitted when queues are listed.',
     ),
     consumer_details: about(v.array(Consumer), "The queue's consumers. Omitted when queues are listed."),
     readers: about(

@@ -24,12 +24,12 @@ export const Shovel = v.object({
     component: text,
     value: about(
       table,
-      "The shovel's parameter value, as in RabbitMQ. Present only when a single shovel is requested.",
+      "The shovel's definition, in the format of a RabbitMQ runtime parameter. Present only when a single shovel is requested.",
     ),
   }),
   user: text,
   paused: flag,
-  definition: about(table, 'The fields that were set in the definition.'),
+  definition: about(table, "The shovel's definition, with only the fields that were set explicitly."),
   status: about(
     v.picklist(state.options),
     'The detailed status. `down` means that the remote broker or a destination queue is rejecting requests or is not responding.',

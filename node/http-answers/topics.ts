@@ -15,7 +15,7 @@ export const ListedTopic = v.object({
   partitions: integer,
   plain: about(
     flag,
-    'True if the topic is a single standalone stream. False if its partitions are streams that are bound to an exchange.',
+    'True if the topic is just one ordinary stream. False if the topic consists of an exchange and one stream per partition.',
   ),
   settings,
   retention: Retention,
@@ -30,14 +30,14 @@ export const TopicReader = v.object({
   protocol,
   name: about(
     text,
-    'The name of the consumer group, or the tag of an AMQP consumer with a stored offset. For other consumers, the name of the connection.',
+    'For a consumer group, the group name. For an AMQP consumer with a stored offset, the consumer tag. For any other consumer, the connection name.',
   ),
   partitions: known,
   lag: known,
   lag_max: about(known, lagMax),
   furthest: about(
     v.nullable(v.object({ partition: integer, offset: integer })),
-    'The partition in which the consumer or consumer group has its highest lag, and its offset there.',
+    'The partition with the highest lag, and the offset that the consumer or consumer group has reached in that partition.',
   ),
   ...optional({
     // Only a consumer group has these.
@@ -70,13 +70,13 @@ export const Topic = v.object({
   ...optional({
     held_records: about(
       integer,
-      "For a topic with transactions, the distance in offsets from the start of each partition's oldest open transaction to the end of the partition, summed over all partitions.",
+      "For a topic with transactions, the number of offsets that `read_committed` consumers cannot read yet because a transaction is open. It is the end offset minus the last stable offset, summed over all partitions.",
     ),
     readers: about(v.array(TopicReader), "The topic's consumers and consumer groups, slowest first."),
     readers_complete: about(flag, 'False if the list in `readers` may be incomplete because a node is not responding.'),
     history: v.object({
       ...{ publish_rate: Samples, read_rate: Samples, lag_max: Samples },
-      reader: about(v.nullable(text), 'The consumer or consumer group that the lag samples in `lag_max` belong to.'),
+      reader: about(v.nullable(text), 'The consumer or consumer group whose lag is shown in `lag_max`.'),
     }),
   }),
 });
@@ -101,7 +101,7 @@ export const ListedGroup = v.object({
   ...group,
   members: about(
     known,
-    'The number of members. For a Redis consumer group that reads several streams, the number of consumers on the stream that has the most consumers.',
+    'The number of members. If a Redis consumer group reads several streams, its consumers are counted per stream, and this is the highest count.',
   ),
   topics: texts,
   partitions: integer,

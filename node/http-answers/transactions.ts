@@ -6,7 +6,10 @@ import { about, flag, integer, type Shape, text, time } from './parts.ts';
 export const Transaction = v.object({
   vhost: text,
   id: about(text, "The producer's `transactional.id`."),
-  number: about(integer, 'A number that distinguishes transactions with the same transactional ID.'),
+  number: about(
+    integer,
+    'A producer uses the same transactional ID for many transactions. This number identifies one of them.',
+  ),
   state: v.picklist(['open', 'committing', 'aborting']),
   began_at: time,
   age_seconds: integer,

@@ -149,7 +149,7 @@ export function readAddress(text: string, stated: DestinationType | null, names:
   }
   // Artemis would deliver to the topic's subscribers, and RabbitMQ and ActiveMQ Classic would create a queue.
   if (prefix === '' && type === null && names.isBound(key!))
-    return 'matches a topic that has subscribers, and no queue has this name: write /topic/NAME for the topic, or /queue/NAME to create a queue';
+    return 'is ambiguous without a prefix. No queue has this name, but it matches a topic that has subscribers: write /topic/NAME for the topic, or /queue/NAME to create a queue';
   return address;
 }
 

@@ -356,7 +356,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const connect = { ...version, ...readConnect(fields, this.terms) };
     const { level, clientId, isClean, will } = connect;
     if (clientId === '' ? !isClean && level < 5 : Buffer.byteLength(clientId) > clientIdBytesMax) {
-      const text = `a client id cannot be longer than ${clientIdBytesMax} bytes. Before MQTT 5, an empty client id requires a clean session`;
+      const text = `the client id is too long or empty. A client id cannot be longer than ${clientIdBytesMax} bytes. Before MQTT 5, an empty client id requires a clean session`;
       throw new MqttError(Reason.clientIdentifierNotValid, 'precondition-failed', text);
     }
     this.terms = termsOf(connect, options, newClientId);
@@ -512,7 +512,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // The successor waits only so long, and the will must come before it.
     if (this.isAlive)
       this.after(this.service.options.takeoverMilliseconds / 2, () =>
-        this.#giveUp('the client reconnected, and they were not processed within half of takeover.milliseconds'),
+        this.#giveUp('the client reconnected, and the time to process them (half of takeover.milliseconds) ran out'),
       );
   }
 

@@ -190,12 +190,12 @@ function problemOfSteps(calls: readonly Call[]): string | null {
   const read = new Set<string>();
   for (const { requests, reads = [], empties = [] } of calls) {
     if (requests.some(({ kind }) => kind === 'expire' || kind === 'persist'))
-      return "a transaction with stream commands cannot change a key's expiry, and streams cannot expire: limit a stream with MAXLEN or MINID instead";
+      return "a transaction with stream commands cannot change a key's expiry, and streams cannot expire. To remove old stream entries, use MAXLEN or MINID instead";
     if (requests.some(({ kind }) => !besideStreams.has(kind)))
       return 'stream commands and list commands cannot be in the same transaction';
     const emptied = empties.find((key) => read.has(key));
     if (emptied !== undefined)
-      return `the transaction reads and then empties '${emptied}', which could delete new entries before they are read: trim the stream with MINID instead`;
+      return `the transaction reads and then empties '${emptied}'. Entries that are added between the two steps could be deleted before they are read: trim the stream with MINID instead`;
     for (const key of reads) read.add(key);
   }
   return null;

@@ -151,7 +151,7 @@ export class Login implements ClientLogin {
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `database ${database} maps to vhost '${vhost}', but already has keys in vhost '${home}', such as queue '${hidden}'. Clients would no longer see these keys. Delete either vhost '${vhost}' or the database's keys in vhost '${home}'`,
+        `database ${database} maps to vhost '${vhost}', but already has keys in vhost '${home}', such as queue '${hidden}'. Warren does not open the database, because clients would no longer see these keys. To keep the keys, delete vhost '${vhost}'. To use vhost '${vhost}', delete the keys from vhost '${home}'`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

@@ -29,7 +29,7 @@ const denials = new WeakMap<Attributes, readonly Denial[]>();
 /** Returns why Warren cannot enforce a policy, or null. */
 export function policyProblem(policy: string | undefined): string | null {
   if (denialsIn(policy).every(requiresTls)) return null;
-  return 'Warren enforces a Deny statement only if it has the Principal "*" and the single Condition {"Bool":{"aws:SecureTransport":"false"}}. Remove any other Deny statement, and restrict access with the permissions of Warren users';
+  return 'Warren supports only one kind of Deny statement, the kind that requires TLS. It has the Principal "*" and the single Condition {"Bool":{"aws:SecureTransport":"false"}}. Remove any other Deny statement, and restrict access with the permissions of Warren users';
 }
 
 /** Throws if the policy of the queue or topic `name` denies the operation. */

@@ -28,7 +28,10 @@ export const moveOperations: { readonly [name: string]: Operation } = {
     );
     const task = await redriveOf(context, queue);
     if (task === null)
-      throw new SqsError('ServiceUnavailable', 'Move task started; its status is unknown. Call ListMessageMoveTasks.');
+      throw new SqsError(
+        'ServiceUnavailable',
+        'The move task has started, but its status could not be read. Call ListMessageMoveTasks to check the task.',
+      );
     return { TaskHandle: handleOf(queue, task) };
   },
 

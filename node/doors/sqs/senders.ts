@@ -114,7 +114,7 @@ export class Senders {
 
 function unknownSender(signature: Signature | null): SqsError {
   const wayOut =
-    "Sign the request with a Warren user's access key (create one with POST /api/users/NAME/access-keys). Requests without a valid key are accepted only while the user 'guest' has its initial password, and only from programs on the node's own machine. These programs must connect to localhost or an IP address, without a proxy.";
+    "Sign the request with a Warren user's access key (create one with POST /api/users/NAME/access-keys). Only programs on the node's own machine can send requests without a valid key. They must connect to localhost or an IP address, without a proxy, and the user 'guest' must still have its initial password.";
   if (signature === null) return new SqsError('AccessDeniedException', `The request is not signed. ${wayOut}`);
   return new SqsError('UnrecognizedClientException', `The access key in the request is not recognized. ${wayOut}`);
 }

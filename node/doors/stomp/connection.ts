@@ -338,7 +338,8 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     const session = broker.openSession(info, this);
     if (!session.ok) {
       const { code, detail } = session.error;
-      const hint = ". The 'host' header selects the virtual host, unless its value is listed in stomp.vhost.aliases";
+      const hint =
+        ". The 'host' header selects the virtual host. To use the default virtual host instead, add the header's value to stomp.vhost.aliases";
       throw code === 'not-allowed' && vhost !== this.service.options.vhost
         ? new BrokerError(code, detail + hint)
         : session.error;
@@ -426,7 +427,8 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     if (
       acknowledgements.some(({ subscription, tag }) => !subscription.hasLostQueues && !subscription.unsettled!.has(tag))
     ) {
-      const text = 'nothing was committed: a message acknowledged in the transaction was already settled outside it';
+      const text =
+        'nothing was committed: a message in the transaction already had an ACK or NACK outside the transaction';
       throw new BrokerError('precondition-failed', text);
     }
     const settlements: HeldSettlement[] = [];

@@ -92,7 +92,7 @@ export class Deliveries implements SubscriberEvents {
     const { service, writer, sessionId } = this.#client;
     const { subscriptionsMax } = service.options;
     if (this.#byNumber.size >= subscriptionsMax) {
-      const text = `a connection cannot have more than ${subscriptionsMax} subscriptions (stomp.subscriptions.max), including temporary queues and canceled subscriptions that are waiting for an ACK`;
+      const text = `a connection cannot have more than ${subscriptionsMax} subscriptions (stomp.subscriptions.max). Temporary queues count as subscriptions. A canceled subscription also counts until its messages are acknowledged`;
       throw new BrokerError('limit-reached', text);
     }
     const number = ++this.#lastNumber;
@@ -127,7 +127,7 @@ export class Deliveries implements SubscriberEvents {
       unsettled,
       () => subscription.nextTag,
       (_consumer, _runs, milliseconds) => {
-        const text = `the subscription ${quoted(name)} did not acknowledge a message within ${milliseconds} ms (x-consumer-timeout, consumer.timeout.milliseconds)`;
+        const text = `the subscription ${quoted(name)} did not acknowledge a message within ${milliseconds} ms (the limit is set by x-consumer-timeout or consumer.timeout.milliseconds)`;
         this.#client.fail(new BrokerError('precondition-failed', text));
       },
     );
@@ -308,7 +308,7 @@ export class Deliveries implements SubscriberEvents {
       throw invalid(
         header,
         id,
-        'no such message was delivered on this connection. Unacknowledged messages from an earlier connection are redelivered',
+        'no such message was delivered on this connection. If the message arrived on an earlier connection, wait for its redelivery and acknowledge it then',
       );
     const subscription = this.#byNumber.get(Number(number));
     if (subscription === undefined) return null;

@@ -74,13 +74,13 @@ function destinationOf(text: string, stated: DestinationType | null, names: Know
   if (stated !== null && type !== null && type !== stated)
     throw wrongDestination(
       text,
-      `is a ${type}, but the frame's routing type specifies a ${stated}: change the destination or the routing type`,
+      `is a ${type}, but the frame's routing type (the header destination-type or subscription-type) says that it is a ${stated}: change the destination or the routing type`,
     );
   // Clients that state no routing type use the queue, so they would never meet this client.
   if (prefix === '' && stated === 'topic' && names.hasQueue(key!))
     throw wrongDestination(
       text,
-      'is used as a topic (MULTICAST), but a queue with that name exists: use the destination /topic/NAME in every client that sends or subscribes to the topic',
+      'is a topic according to this frame (MULTICAST), but a queue with that name exists: use the destination /topic/NAME in every client that sends or subscribes to the topic',
     );
   if (kind === 'temporary') return { ...address, key: text };
   return { ...address, kind: kind !== 'exchange' && key === directReplyTo ? 'temporary' : kind, key: key ?? '' };

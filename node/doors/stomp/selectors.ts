@@ -21,7 +21,7 @@ export function selectorIn(
 ): Pick<ConsumeRequest, 'selector' | 'selects'> {
   const local = ['activemq.noLocal', 'no-local'].find((name) => flagIn(headers, name));
   if (local !== undefined)
-    throw unavailable(local, ': add a header to your own messages, and exclude them with a selector');
+    throw unavailable(local, ': to skip the messages that you send, mark them with a header and use a selector');
   const text = headers.get('selector')?.trim();
   if (!text) return {};
   if (flagIn(headers, 'browser')) throw unavailable('selector', ' for a browser: filter its messages in the client');

@@ -169,7 +169,7 @@ export class Subscriptions {
       throw invalid(
         'destination',
         headers.get('destination')!,
-        'this destination is not a topic, so a subscription name alone does not make the subscription durable: add the header durable:true',
+        'a subscription name makes a subscription durable only if the destination is a topic. This destination is not a topic: add the header durable:true',
       );
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
@@ -194,7 +194,7 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
       const text =
-        'the connection has too many subscriptions with overlapping topics (stomp.overlap.max). Each additional subscription needs its own queue, but the user does not have permission to declare that queue';
+        'the user does not have permission to declare a queue for this subscription. The subscription needs its own queue because the connection already has too many subscriptions with overlapping topics (stomp.overlap.max)';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -272,7 +272,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. To change the subscription, reconnect. A SUBSCRIBE on this connection waited for a durable subscription that was in use, and Warren allows no topic or selector changes on a connection after that wait`;
+      const text = `the subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. To change the subscription, reconnect. This connection cannot change it, because the connection earlier had to wait for a durable subscription that was in use`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));

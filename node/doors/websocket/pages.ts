@@ -34,7 +34,7 @@ export function guardOf(headers: IncomingHttpHeaders, rules: PageRules): LoginGu
   return {
     refusal({ user }, hasPassword) {
       if (!isLocal && rules.isLocalUser(user)) return refuse('as this user');
-      return isOwn || hasPassword ? null : refuse("with the visitor's client certificate");
+      return isOwn || hasPassword ? null : refuse("with the browser's client certificate");
     },
   };
 }

@@ -84,7 +84,7 @@ export function selectorOfErlang(text: string): string {
       if (parent === undefined) {
         if (term.rank < 0) throw new FilterError(0, 'expected a condition');
         const last = isSign(after.meaning, '.') ? next() : after;
-        if (!isSign(last.meaning, '')) throw new FilterError(last.at, 'expected the end of the term');
+        if (!isSign(last.meaning, '')) throw new FilterError(last.at, 'expected the end of the Erlang term');
         return term.text;
       }
       parent.terms.push(term);

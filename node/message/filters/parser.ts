@@ -51,7 +51,7 @@ const units = {
   fields: 'field references; use IN to compare one field with several values',
   pairs: 'comparisons of two properties with = or <>; use fewer',
   searches:
-    'substring searches in LIKE patterns; use fewer or shorter patterns. A pattern needs one search per 32 bytes between its first and last %',
+    'substring searches in LIKE patterns; use fewer or shorter patterns. In each pattern, every 32 bytes between the first % and the last % count as one search',
 } as const;
 
 /** The problem of an operand that does not have this type. A field may have any type. */

@@ -26,7 +26,7 @@ const fencedSince = { initProducerId: 4, others: 2 };
 /** The first version of TxnOffsetCommit with error 120. */
 const abortableSince = 4;
 const tooManyOffsets =
-  'the transaction has too many offsets: see kafka.transaction.partitions.max and kafka.transaction.rows.max';
+  'the transaction has too many offsets to commit: commit fewer, or raise the limits kafka.transaction.partitions.max and kafka.transaction.rows.max';
 
 const producerOf = (id: string, producerId: bigint, epoch: number): TransactionalProducer => ({
   id,
@@ -153,7 +153,7 @@ export const answerEndTxn: HandlerOf<typeof endTxn> = async (client, request, ve
     : client.steps.end(producer, request.committed));
   if (ended === 'late')
     throw new EndConnection(
-      `an EndTxn request for '${producer.id}' may belong to an earlier transaction, so the request was not applied. The client can retry the request on a new connection`,
+      `an EndTxn request for '${producer.id}' was not applied, because it may be a delayed request that belongs to an earlier transaction. The client can retry the request on a new connection`,
     );
   if (typeof ended !== 'string') return granted(ended);
   return refuse.withoutProducer(refusalOf(client, producer.id, ended, version >= fencedSince.others));

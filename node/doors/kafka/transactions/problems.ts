@@ -21,7 +21,7 @@ const errors: Readonly<Record<Problem, readonly [ErrorCode, string]>> = {
   'too-many-partitions': [limit, 'the transaction has too many partitions: raise kafka.transaction.partitions.max'],
   'too-many-rows': [
     limit,
-    'Warren is tracking too many open and aborted transactions: delete old records from topics with aborted transactions, or raise kafka.transaction.rows.max',
+    'Warren is tracking too many open and aborted transactions. An aborted transaction is tracked until its records are deleted: delete old records from topics with aborted transactions, or raise kafka.transaction.rows.max',
   ],
   'redis-groups': [
     limit,
@@ -65,6 +65,6 @@ export function idRefusal(client: KafkaClient, id: string): Refusal | null {
   const hint =
     refused.code === 'precondition-failed'
       ? ''
-      : 'a transactional id requires the write permission on an exchange with the same name as the id: ';
+      : 'to use a transactional id, the user needs the write permission for that id, which is checked as if it were an exchange name: ';
   return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: hint + refused.detail };
 }

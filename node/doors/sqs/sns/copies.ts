@@ -104,7 +104,7 @@ export class Copies {
     const bytesMax = selectedBytesMax(route);
     if (properties.length > bytesMax)
       throw invalidParameter(
-        `MessageAttributes: the attributes cannot exceed ${bytesMax} bytes, because subscribers to this topic use JMS message selectors. Move data into the message body`,
+        `MessageAttributes: the attributes cannot exceed ${bytesMax} bytes. This limit applies because subscribers to this topic filter on the attributes with JMS message selectors. Move data into the message body`,
       );
     const { shards, broadcasts = [] } = selectRoute(route, properties);
     const queues = [...shards, ...broadcasts].flatMap((shard) => shard.queues).filter((uid) => !served.has(uid));

@@ -44,7 +44,7 @@ export const subscriptionOperations: SnsOperations = {
     const protocol = textIn(input, 'Protocol').toLowerCase();
     if (!['sqs', 'http', 'https'].includes(protocol))
       throw invalidParameter(
-        `Protocol ${protocol} is not supported: use sqs, http or https. To invoke a Lambda-style function over HTTP, subscribe a queue and create a push (an HTTP delivery job) for that queue`,
+        `Protocol ${protocol} is not supported: use sqs, http or https. To call a function as AWS Lambda would, subscribe a queue to the topic. Then create a push (an HTTP delivery job) that sends the queue's messages to the function`,
       );
     const endpoint = textIn(input, 'Endpoint');
     const attributes = changed(context, caller, topic, { protocol, endpoint, attributes: {} }, givenAttributes(input));
