@@ -34,7 +34,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   for (const { name, cluster } of all) {
     if (cluster.rescued_logs === null)
       throw new BackupProblem(
-        `${name} is not running with cluster.rescue, which a backup from several addresses requires: to back up a working cluster, specify only one address`,
+        `${name} is not running with cluster.rescue. You can specify several addresses only if all of those nodes run with cluster.rescue. To back up a working cluster, specify only one address`,
       );
     if (cluster.cluster_id !== first.cluster.cluster_id)
       throw new BackupProblem(
@@ -176,19 +176,19 @@ class JoinedSource implements Source {
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
           doubts.push(
-            `${describeQueue(row)} is newer than every surviving replica of its Raft group (no replica has recorded its creation), so its messages may be missing`,
+            `${describeQueue(row)} is newer than the data on the surviving replicas of its Raft group. No replica has recorded its creation, so its messages may be missing`,
           );
     }
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
         doubts.push(
-          `no node has the offset of ${describe(row.component, row)}: if the source is a stream on the remote broker, set x-stream-offset to the next offset to read before you resume the ${row.component}`,
+          `no node has the offset of ${describe(row.component, row)}, so its read position is lost. If its source is a stream on the remote broker, first set x-stream-offset to the next offset to read, and then resume the ${row.component}`,
         );
     for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `some dead letters and delayed messages may be missing: they were routed by the older bindings of ${one.name}, but this backup uses the newer queues and bindings of another node. Messages affected: ${count}. To recover these messages, take a separate backup of only ${one.name}, which uses that node's queues and bindings`,
+          `some dead letters and delayed messages may be missing. They were routed by the older bindings of ${one.name}, but this backup has the newer queues and bindings of another node. Messages affected: ${count}. To recover these messages, take a separate backup from ${one.name} alone`,
         );
     }
     return doubts;

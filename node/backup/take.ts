@@ -154,7 +154,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const rows = scope === null ? found : rowsIn(found, scope);
   if (scope !== null && rows.length === 0)
     throw new BackupProblem(
-      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? (isVhost(scope) ? 'check the name' : 'check the name, and that it is durable')}`,
+      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? (isVhost(scope) ? 'check the name' : 'check the name. Queues that are not durable are not backed up')}`,
     );
   const reader = new CutReader(source, writer);
   const parts = [...cut.shards, ...cut.streams];
@@ -168,11 +168,11 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
   for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
     missing.push(
-      `only backup ${base.id} contains ${describeQueue(row)}, which is missing from the surviving nodes and from the new backup: restore it from backup ${base.id}, unless it was deleted on purpose`,
+      `only backup ${base.id} contains ${describeQueue(row)}. The surviving nodes do not have it, so the new backup does not either. Unless it was deleted on purpose, restore it from backup ${base.id}`,
     );
   for (const row of queueRows)
     if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not finished`);
-  if (cluster.restoring) missing.push('a full restore into the cluster had not finished');
+  if (cluster.restoring) missing.push('a full restore into the cluster had not finished when this backup was taken');
   const streams = await copyStreams(job, reader, queueRows, { base, stored, missing });
   const queues = queueRows
     .filter(({ topic }) => topic === undefined)
@@ -246,6 +246,6 @@ function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
   return open === 0
     ? []
     : [
-        `open transactions in ${what} are not in the backup, although their commits may have been confirmed to the producers before the outage. Transactions affected: ${open}`,
+        `open transactions in ${what} are not in the backup. The surviving nodes have no commit for these transactions, but their producers may have received a commit confirmation before the outage. Transactions affected: ${open}`,
       ];
 }

@@ -55,6 +55,6 @@ export function countSkipped({ node, parameter, progress }: BareRun, skipped: nu
   progress.skipped += skipped;
   progress.skippedAt = node.clock.wall();
   const { vhost, component, name } = parameter;
-  const text = `retention removed records before the ${component} could deliver them`;
+  const text = `the stream's retention limit removed records before the ${component} could deliver them`;
   node.log.warn({ vhost, [component]: name, from, skipped }, text);
 }

@@ -124,7 +124,7 @@ export class SharedClients {
 const crowded = () =>
   new BrokerError(
     'too-many-requests',
-    'nothing was published: too many earlier messages are still being copied to their subscriptions (sns.window.bytes). Try again',
+    'nothing was published: Warren is still copying too many earlier SNS messages to the subscribed queues (sns.window.bytes). Try again',
   );
 
 interface Waiting {

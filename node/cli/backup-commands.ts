@@ -50,7 +50,7 @@ export const backupCommand: Command = {
         survivors: {
           value: 'HOST:PORT,…',
           about:
-            'the addresses of the other surviving nodes, if you are recovering a cluster with the cluster.rescue setting. Each queue and stream is read from its most up-to-date replica',
+            'for recovering a cluster whose surviving nodes run with cluster.rescue: the addresses of those nodes, besides the node that this command connects to. Each queue and stream is read from its most up-to-date replica',
         },
         full: { about: 'copies all stream records, including those in earlier backups' },
         ...storeFlags,
@@ -76,7 +76,7 @@ export const backupCommand: Command = {
         keep: {
           value: 'COUNT',
           about:
-            'the number of latest backups to keep, counted separately for each cluster, virtual host, topic or queue. Backups with missing data do not count toward this number',
+            'keeps the latest COUNT backups of each cluster, virtual host, topic or queue that was backed up. Backups with missing data do not count toward this number',
         },
         'keep-for': {
           value: 'AGE',
@@ -115,7 +115,7 @@ export const restoreCommand: Command = {
         as: { value: 'NAME', about: 'restores the topic or queue under this name' },
         force: {
           about:
-            'restores even if the target has consumers or a policy could delete restored messages. Also allows restoring a whole cluster into the cluster that the backup came from',
+            'restores even if the target has consumers, or if a policy could delete the restored messages. Also lets you restore a backup of a whole cluster into that same cluster',
         },
         'max-age': {
           value: 'AGE',

@@ -55,7 +55,7 @@ const pushes: Command = {
   actions: {
     list: {
       words: '',
-      about: 'lists pushes, with the reason for any push that is blocked',
+      about: 'lists the HTTP pushes and their status. If a push cannot deliver messages, the list shows why',
       flags: { vhost: onlyVhost },
     },
     show: {
@@ -76,7 +76,7 @@ const pushes: Command = {
         ...definitionFlags,
         unset: {
           value: 'FIELD',
-          about: 'resets a field of the push, such as "rate", "headers" or "keys" (the signing keys), to its default',
+          about: 'resets a field to its default. Examples of fields: "rate", "headers", "keys" (the signing keys)',
           repeats: true,
         },
       },
@@ -105,7 +105,7 @@ const shovels: Command = {
   actions: {
     list: {
       words: '',
-      about: 'lists shovels, with the reason for any shovel that is blocked',
+      about: 'lists the shovels and their status. If a shovel cannot forward messages, the list shows why',
       flags: { vhost: onlyVhost },
     },
     show: { words: 'SHOVEL', about: 'shows the status and definition of a shovel', flags: { vhost } },
@@ -140,7 +140,7 @@ const federation: Command = {
   actions: {
     list: {
       words: '',
-      about: 'lists federation links, with the reason for any link that is blocked',
+      about: 'lists the federation links and their status. If a link cannot forward messages, the list shows why',
       flags: { vhost: onlyVhost },
     },
     upstreams: { words: '', about: 'lists upstreams', flags: { vhost: onlyVhost } },

@@ -76,7 +76,8 @@ export function adviceOn(answer: Answer, method: Request['method'], target: Targ
   if (isRegion(region) && region !== target.region)
     return `The bucket is in the region ${region}: set AWS_REGION=${region}`;
   if (code === 'NoSuchBucket') return `Create the bucket ${bucket}, or correct its name`;
-  if (code === 'RequestTimeTooSkewed') return "Set this machine's clock, which differs from the server's";
+  if (code === 'RequestTimeTooSkewed')
+    return "Set this machine's clock to the correct time: it differs too much from the S3 server's clock";
   if (/Token/.test(code)) return `Renew ${credentials.isFromChain ? keys : 'the credentials and AWS_SESSION_TOKEN'}`;
   if (/InvalidAccessKeyId|Signature/.test(code)) return `Check ${keys}`;
   if (method === 'DELETE' && [400, 403, 409].includes(status))

@@ -73,7 +73,7 @@ export class Formats {
     const { message } = leased;
     // The default exchange reaches every queue, and takes no permission on the topic.
     if (readKey(message).exchange !== this.#terms.topic)
-      return "a message reached the subscription's queue without being published to the SNS topic, so it cannot be sent as an SNS notification";
+      return "a message in the subscription's queue did not come from the SNS topic, so the message cannot be sent as an SNS notification";
     const id = this.#idOf(leased);
     const headers = Object.entries(attributesIn(parseJson(propertiesOf(message).headers?.[requestHeader]))).filter(
       ([name, text]) => /^(content-type|x-amz-sns-[a-z-]+)$/.test(name) && /^[ -~]*$/.test(text),

@@ -82,7 +82,7 @@ function outageHint(status: number): string | null {
   if (status >= 300 && status <= 399) return 'pushes do not follow redirects: use the final URL';
   if ([401, 403, 407].includes(status)) return 'correct the credentials in the "keys" or "headers" field of the push';
   if ([404, 405, 410].includes(status))
-    return 'correct the URL. Statuses 404, 405 and 410 mark the whole HTTP endpoint as down. To reject a single message, the endpoint must respond with 400 or 500';
+    return 'correct the URL. After status 404, 405 or 410, Warren treats the whole HTTP endpoint as down. To reject a single message, the endpoint must respond with 400 or 500';
   if (status === 429) return 'lower the rate or the concurrency of the push';
   // From 520 on: Cloudflare's words for a server that it cannot reach.
   const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);

@@ -32,7 +32,7 @@ const ownShare = 1 / 16;
 const crowded: Obstacle = {
   state: 'blocked',
   reason:
-    'there is not enough memory for the next message, because other messages from remote brokers are using the allowed memory',
+    'there is not enough memory for the next message, because other messages from remote brokers have used up the memory for forwarding',
   hint: 'pause the shovels that are slow or blocked, or raise bridges.bytes.max',
 };
 

@@ -21,7 +21,7 @@ const crowded: Hindrance = {
     state: 'blocked',
     until: 'time',
     reason:
-      'there is not enough memory for the next message, because large messages in other shovels are using the allowed memory',
+      'there is not enough memory for the next message, because large messages in other shovels have used up the memory for forwarding',
   },
   hint: 'forwarding resumes automatically; bridges.bytes.max sets the memory limit',
 };

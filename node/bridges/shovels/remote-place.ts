@@ -68,7 +68,7 @@ export class RemotePlace {
   get obstacle(): Obstacle | null {
     if (this.#expected === 0) return null;
     const hint =
-      'if the source stream was recreated, add the shovel again under a different name, so that it starts without a saved offset. If the stream is empty only because its records expired or exceeded the size limit, no action is needed';
+      'no action is needed if retention (by age or size) emptied the source stream. If the source stream was recreated, the saved offset is no longer valid: add the shovel again under a different name, so that it starts without a saved offset';
     return {
       state: 'down',
       reason: `the source stream has no records at or after offset ${offsetIn(this.#expected)}`,

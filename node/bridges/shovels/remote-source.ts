@@ -392,9 +392,9 @@ export class RemoteSource implements Source {
     this.#resting = {
       ...{
         state: 'down',
-        reason: `connections to the source keep closing before the first message arrives, or while the largest message so far is arriving: ${reason}`,
+        reason: `connections to the source keep closing before the first message arrives, or in the middle of a message that is larger than all earlier ones: ${reason}`,
       },
-      hint: `the remote broker may count each attempt as a failed delivery, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying. To retry immediately, pause and resume forwarding`,
+      hint: `the remote broker may count each lost connection as a failed delivery of the message, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying. To retry immediately, pause and resume forwarding`,
     };
     this.#later('rest', milliseconds, () => {
       this.#resting = null;

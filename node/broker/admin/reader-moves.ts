@@ -44,5 +44,8 @@ export async function moveReader(cluster: Cluster, name: string, moves: readonly
     const stored = await Promise.all(moves.map(({ place }) => placeOfReader(cluster, name, place)));
     if (moves.every(({ offset }, at) => stored[at] === offset)) return;
   }
-  throw new BrokerError('unavailable', `not all offsets of stream consumer '${name}' were stored in time: try again`);
+  throw new BrokerError(
+    'unavailable',
+    `timed out saving the offsets of stream consumer '${name}'. Some offsets may not have changed: try again`,
+  );
 }

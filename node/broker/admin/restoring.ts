@@ -115,7 +115,7 @@ export class Restoring {
       if (full.kind === 'offsets')
         throw new BrokerError(
           'precondition-failed',
-          'this route cannot restore offsets: use POST /api/restore/offsets',
+          'this API endpoint cannot restore offsets: use POST /api/restore/offsets',
         );
       const send = (one: RestoreStep) => asBrokerErrors(restores.step(record.shard, record.uid, one), what);
       const { state, position } = await (full.kind === 'claim' ? this.#claim(record, name, step, send) : send(full));

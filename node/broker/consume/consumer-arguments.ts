@@ -71,7 +71,7 @@ function selectorProblem(metadata: MetadataView, { uid }: QueueRecord, selector:
   // Only a selector that mentions the field needs to be compiled again.
   const compiled = selector.includes('JMSXDeliveryCount') ? jmsSelector(selector, selectorLimitsMax) : null;
   return typeof compiled === 'object' && compiled?.readsDeliveryCount
-    ? 'selectors cannot read the JMSXDeliveryCount of requeued messages. Use x-delivery-limit and a dead-letter queue'
+    ? 'selectors cannot read the JMSXDeliveryCount of requeued messages. To limit retries, use x-delivery-limit and a dead-letter queue'
     : null;
 }
 

@@ -40,7 +40,7 @@ export function redriveQueue(
       if (added === undefined || present === undefined)
         return fail(unavailable(added === undefined ? queue : target, nothingChanged));
       if (fits(added, present, limits)) return begin();
-      const reason = `the messages do not fit into queue '${to}', which would drop its oldest messages: raise its limit, or set its overflow to reject-publish`;
+      const reason = `the messages do not fit into queue '${to}', which would drop its oldest messages to make space: raise its length limit, or set its overflow to reject-publish`;
       fail(new BrokerError('precondition-failed', reason));
     }),
   );

@@ -104,7 +104,7 @@ function receivableQueue(session: SessionContext, request: ReceiveRequest): Queu
   const where = `queue '${queue.name}' in vhost '${queue.vhost}'`;
   return new BrokerError(
     'resource-locked',
-    `${where} uses x-single-active-consumer, so it does not support receive requests`,
+    `${where} uses x-single-active-consumer, so it does not support receive requests (polling for messages)`,
   );
 }
 

@@ -160,7 +160,7 @@ export class SessionEntries implements BrokerEntries {
       if (job.steps?.planned !== undefined && (answer.obstacle === 'untimed' || answer.obstacle === 'again'))
         throw new BrokerError(
           'limit-reached',
-          'this command was not executed, because it needs more work than one transaction allows: send it outside of MULTI',
+          'this command was not executed, because it needs more processing than Warren can do inside a transaction: send it outside of MULTI',
         );
       if (answer.obstacle === 'untimed' && operation.kind === 'deliver') {
         const earlier: KnownTimes | undefined = operation.times;

@@ -80,7 +80,7 @@ export async function commitTransaction(
     if (inspected !== undefined && !fitsOneWrite(placed))
       throw new BrokerError(
         'precondition-failed',
-        `the transaction reads and then deletes stream '${inspected}', but is so large that it needs several writes. DEL could remove entries that other clients add between the writes: put DEL first, or make the transaction smaller`,
+        `the transaction reads and then deletes stream '${inspected}', but is too large to run in one step. Other clients could add entries between the steps, and DEL would remove those entries unread: put DEL first, or make the transaction smaller`,
       );
     const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
     if (outcome === 'outdated' && clock.now() < deadline) {
@@ -90,7 +90,7 @@ export async function commitTransaction(
     if (outcome === 'tooManyGaps')
       throw new BrokerError(
         'precondition-failed',
-        `the reads in the transaction could cross more than ${transactionRunsMax} gaps left by deleted entries, so nothing was changed: send the reads outside of MULTI, or use COUNT and start each range at - or +`,
+        `the reads in the transaction might have to skip more than ${transactionRunsMax} gaps left by deleted entries, so nothing was changed. Send the reads outside of MULTI. Alternatively, use COUNT and start each range at - or +`,
       );
     if (outcome !== 'sent')
       throw new BrokerError(

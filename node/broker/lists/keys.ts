@@ -65,7 +65,7 @@ export function foreignStreamError(session: SessionContext, name: string): Broke
   const topic = metadata.topics.partitionOf(stream.uid)?.topic;
   const reason =
     topic === undefined
-      ? `it lacks the argument ${redisStreamArgument}, so another protocol may depend on it. Delete it with "warren streams delete ${name}"`
+      ? `clients of another protocol may depend on it, because it lacks the argument ${redisStreamArgument}, which marks streams that only Redis clients use. Delete it with "warren streams delete ${name}"`
       : `it is a partition of topic '${topic}'. Delete the topic with "warren topics delete ${topic}"`;
   return new BrokerError('precondition-failed', `stream '${name}' was not deleted: ${reason}`);
 }
@@ -105,7 +105,7 @@ function isShared(session: SessionContext, name: string): boolean {
 const sharedError = (name: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `'${name}' was not deleted, because a client of another protocol has just begun to use the key. To delete the remaining keys, send the command again`,
+    `'${name}' was not deleted, because a client of another protocol has just begun to use the key. To delete the remaining keys, send FLUSHDB again`,
   );
 
 const streamTimeoutError = (name: string): BrokerError =>
@@ -248,7 +248,7 @@ export const apartFromLock = (lock: string): BrokerError =>
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `the keys '${one}' and '${other}' are in different shards (Raft groups), so they cannot be used together. If you declare a list's queue over another protocol, set the argument ${listArgument} to true, so that the queue is in the same shard as the other lists: see the Redis page of the manual`,
+    `the keys '${one}' and '${other}' are in different shards (Raft groups), so they cannot be used together. A queue that you declare over another protocol can be in any shard. To put the queue in the same shard as the Redis lists, declare it with the argument ${listArgument} set to true: see the Redis page of the manual`,
   );
 
 /** Deletes the queue of an unused list early, so that it can be made in another shard. `done` gets false if it stays. */

@@ -265,20 +265,20 @@ const unfit =
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}' was filled through other protocols, so its oldest element could be on the left or the right until the first Redis pop or push sets the order. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+    `the order of the list '${key}' is not decided yet, because only clients of other protocols have filled it. The first Redis pop or push decides whether the oldest element is on the left or the right. Until then, count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
   );
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `LTRIM could remove the newest elements of the list '${key}', including unread messages that other protocols have just added. Pop the elements instead. Alternatively, send LTRIM directly after LRANGE in one MULTI, and count from the same end in both: LRANGE key 0 9 and LTRIM key 10 -1, or LRANGE key -10 -1 and LTRIM key 0 -11`,
+    `LTRIM could remove the newest elements of the list '${key}', including unread messages that other protocols have just added. Pop the elements instead. Alternatively, read and remove the same elements in one MULTI, with LTRIM directly after LRANGE. For 10 elements on the left: LRANGE key 0 9, LTRIM key 10 -1. On the right: LRANGE key -10 -1, LTRIM key 0 -11`,
   );
 const reversed = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}' is filled through other protocols, and its order was reversed after a client read the list: the oldest element is now on the right. Nothing was removed. Read the list again. If you do want to remove the newest elements, repeat the command`,
+    `the list '${key}' was reversed after a client read it, so this command would remove the newest elements. Nothing was removed. Read the list again: the oldest element is now on the right. If you do want to remove the newest elements, repeat the command. A list that other protocols have filled is reversed if the first Redis pop is from the right`,
   );
 const tooMuch =
-  'the request would take too long, so nothing was changed: use fewer searches of long lists in one transaction. If the list has a million requeued or high-priority messages, consume them over AMQP first';
+  'the request would take too long, so nothing was changed: send fewer LREM and LPOS commands for long lists in one transaction. This error also occurs if a list has about a million requeued or high-priority messages: consume those messages over AMQP first';
 
 const full = (key: string): BrokerError =>
   new BrokerError(
@@ -289,5 +289,5 @@ const full = (key: string): BrokerError =>
 const tooLong = (elementsMax: number): BrokerError =>
   new BrokerError(
     'content-too-large',
-    `the reply would have more than ${elementsMax} elements (redis.reply.elements.max): request fewer elements. A smaller reply can also fail while large replies to other clients are still unread`,
+    `the reply would have more than ${elementsMax} elements (redis.reply.elements.max): request fewer elements. The limit is temporarily lower while other clients have not yet read their large replies`,
   );

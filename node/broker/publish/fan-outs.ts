@@ -125,7 +125,7 @@ function encode(
     if (!cluster.pipe(home).takesWhole(bytes, messages.push(message)))
       return new BrokerError(
         'precondition-failed',
-        'nothing was published, because the copies of the message for all subscriptions do not fit into one Raft log entry: send smaller message attributes, or raise publish.batch.bytes.max',
+        'nothing was published: Warren writes one copy of the message per subscription, and the copies together do not fit into one Raft log entry. Send smaller message attributes, or raise publish.batch.bytes.max',
       );
   }
   return { command: { heads: heads.map(({ length }) => length), copies: routes }, heads, messages };

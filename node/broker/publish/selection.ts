@@ -15,7 +15,7 @@ export function select(
     const bytesMax = selectedBytesMax(whole.route);
     if (properties.length <= bytesMax)
       return { ...whole, route: selectRoute(whole.route, properties, info.clientId), publishes: 0 };
-    const text = `the message has ${properties.length} bytes of properties, but the selectors of its subscribers can evaluate at most ${bytesMax} bytes: move data into the body`;
+    const text = `the message has ${properties.length} bytes of properties, but the selectors of its subscribers can evaluate at most ${bytesMax} bytes of properties: move some data from the properties to the body`;
     return new BrokerError('precondition-failed', text);
   });
 }

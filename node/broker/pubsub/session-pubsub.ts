@@ -163,7 +163,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     const beyond = (what: string) =>
       new BrokerError(
         'too-many-requests',
-        `in each Warren process, the clients of one virtual host are together limited to ${what}`,
+        `the clients of one virtual host that are connected to the same Warren process share a limit of ${what}`,
       );
     const { channels } = hub;
     if (
@@ -177,7 +177,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
       if (key[0] === ChannelKind.pattern && channels.countOf(key) === 0) weight += globWeight(key);
     if (weight <= patternsMax) return null;
     return beyond(
-      `${patternsMax} patterns, or fewer if the patterns contain '[' or more than one '*' (redis.patterns.max)`,
+      `${patternsMax} patterns (redis.patterns.max). A pattern with '[' or more than one '*' can count as several`,
     );
   }
 

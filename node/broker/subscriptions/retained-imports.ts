@@ -39,7 +39,7 @@ export function deliverImported(session: SessionContext, request: PublishRequest
     if (isComplete) return reply({ ok: true, value: true });
     // This is not `unavailable`, because retries for a full session would flood the other subscribers with duplicates.
     const text =
-      'the retained message was stored, but did not reach all subscribers: check for MQTT sessions that are full or have no quorum, and run the command again';
+      'the retained message was stored, but did not reach all subscribers: check for MQTT sessions whose queues are full or have no quorum, and run the command again';
     reply({ ok: false, error: new BrokerError('precondition-failed', text) });
   });
 }

@@ -125,7 +125,7 @@ const leftPart =
 
 const reasonOf = (refusal: number): string =>
   refusal === Refusal.tooManyParameters
-    ? `the virtual host has reached its limit of ${tenantLimits.parameters} parameters. During a cluster upgrade, each topic with settings counts as a parameter: run "warren upgrade finish"`
+    ? `the virtual host has reached its limit of ${tenantLimits.parameters} runtime parameters. Until the cluster upgrade is finished, each topic with its own settings uses one parameter: run "warren upgrade finish"`
     : refusalText(refusal);
 
 /** Returns the reply that also makes an entry in the audit log. */
@@ -406,7 +406,7 @@ export function differentTopic({ vhost, name, partitions }: TopicState, wanted: 
     if (asked !== stream.name)
       return new BrokerError(
         'invalid-partitions',
-        `partition ${number} of ${topicText(vhost, name)} already exists as stream '${stream.name}', but the request would name it '${asked}'`,
+        `partition ${number} of ${topicText(vhost, name)} already exists as stream '${stream.name}', but the request needs that partition to be named '${asked}'`,
       );
     const problem = wanted.arguments === undefined ? null : differentQueue(stream, streamOf(asked, declaredOf(wanted)));
     if (problem !== null) return problem;

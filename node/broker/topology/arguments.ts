@@ -41,7 +41,7 @@ function sizeOfTable(table: Arguments, most: number): number {
 /** Returns the error for arguments so large that they would keep all nodes busy, or null. */
 export function tooLarge(table: Arguments, most: number, what: string): BrokerError | null {
   if (sizeOfTable(table, most) <= most) return null;
-  const text = `arguments of ${what} are too large: the limit is ${most} bytes, including ${valueBytes} bytes of overhead per value (arguments.bytes.max)`;
+  const text = `arguments of ${what} are too large: the limit is ${most} bytes (arguments.bytes.max), and each value counts as its size plus ${valueBytes} bytes`;
   return new BrokerError('precondition-failed', text);
 }
 

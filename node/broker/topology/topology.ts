@@ -747,6 +747,6 @@ function splitDotsError({ broker, rights }: SessionContext, source: string): Bro
     return new BrokerError('precondition-failed', notYetInForce('splitDots', `'${splitDotsArgument}'`, metadata));
   // Topic permissions are checked against the pattern, and such a binding also matches other keys.
   if (rights.readableKeys(source) === null) return null;
-  const text = `a user with topic permissions for exchange '${source}' cannot bind with '${splitDotsArgument}': remove that argument, and write / in the binding key where the MQTT topic has a dot`;
+  const text = `a user with topic permissions for exchange '${source}' cannot bind with '${splitDotsArgument}': remove that argument. To match a dot in an MQTT topic, write / in the binding key`;
   return new BrokerError('access-refused', text);
 }

@@ -93,7 +93,7 @@ export class TransactionQuestions {
         if (!(error instanceof RangeError)) throw error;
         throw new BrokerError(
           'precondition-failed',
-          'the transactional id or the topic name is longer than question.piece.bytes allows',
+          'the transactional id or the topic name is too long to send to the other nodes (question.piece.bytes)',
         );
       });
     const told = answers.map(({ value }) => value as Answer);
@@ -125,7 +125,7 @@ export class TransactionQuestions {
     const why =
       found.number === number
         ? `is already ${found.state}, and that cannot be changed`
-        : `is not open: its producer is at transaction ${found.number}`;
+        : `is not open: its producer is at a different transaction, number ${found.number}`;
     return new BrokerError('precondition-failed', `${what} ${why}`);
   }
 }
