@@ -90,7 +90,7 @@ export class DeadLetterRoutes {
     if (lesser !== null) return lesser;
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
-      return `alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but '${alternate}' on the source broker. Its policy on Warren is ${shownSetting(own.policy || undefined)}`;
+      return `alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but '${alternate}' on the source broker. The exchange's policy on Warren is ${shownSetting(own.policy || undefined)}`;
     // Exclusive queues are not migrated, and an MQTT client that has moved changes its own subscriptions.
     const bindings = (this.#bindings.get(name) ?? []).filter(
       (one) => !bindsSession(one) && (one.destination_type !== 'queue' || !this.queues.get(one.destination)?.exclusive),

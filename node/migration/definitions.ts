@@ -118,13 +118,13 @@ export function migrationNotesOf(there: Definitions, here: Definitions, vhost: s
   const vhosts = itemsOf(wanted, 'vhosts').filter((item) => known.has(nameOf('vhosts', item)));
   return [
     ...hashing.map((one) => ({
-      what: `exchange '${one.name}' in '${one.vhost}' routes most keys to different queues in Warren than in RabbitMQ`,
+      what: `exchange '${one.name}' in '${one.vhost}' routes most keys to different queues in Warren than in RabbitMQ, because the two brokers hash keys differently`,
       step: 'To preserve the message order for each key, start the publishers in Warren only after the migrated messages are consumed.',
     })),
     ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(notesOfBridge),
     ...differentDefinitions({ vhosts }, here, vhost, '').map((what) => ({
       what,
-      step: 'Set the default queue type of this virtual host in Warren to the same value as on the source broker now. Otherwise, Warren will reject clients that declare a queue without a type.',
+      step: 'Before clients move, give this virtual host the same default queue type in Warren as on the source broker. Otherwise, Warren will reject clients that declare a queue without a type.',
     })),
   ];
 }
@@ -136,18 +136,18 @@ function notesOfBridge(bridge: Item): Note[] {
     notes.push({ what: `${bridge.component} '${bridge.name}' in '${bridge.vhost}' ${what}`, step });
   if (isCounting(bridge))
     add(
-      'deletes itself after a number of messages, so its copy in Warren is paused',
+      'deletes itself after a number of messages. Its imported copy in Warren would count from zero again, so the copy is paused',
       'Let the shovel finish in the old broker, then delete the paused copy in Warren.',
     );
   else if (isRemote(bridge))
     add(
-      'has a URI that specifies a host, so its copy in Warren is paused',
+      'has a URI that specifies a host. Its imported copy in Warren could compete with the original or publish to the old broker, so the copy is paused',
       'If a URI points to the old broker, change that URI in the copy. When the clients move to Warren, resume the copy and delete the original.',
     );
   else
     add(
-      'runs in both brokers after the import',
-      'When the publishers have moved to Warren and the source in the old broker is empty, delete the original in the old broker.',
+      'is copied to Warren by the import, and then runs in both brokers',
+      'Delete it in the old broker once the publishers have moved to Warren and it has no messages left to forward there.',
     );
   if (isShovel(bridge) && !value['dest-queue'] && !value['dest-unroutable'])
     add(
@@ -156,7 +156,7 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
     add(
-      `may have a queue amq.gen-… bound to '${value['src-exchange']}'. That queue is imported too, but has no consumer in Warren`,
+      `may read from exchange '${value['src-exchange']}' through a server-named queue (amq.gen-…). That queue is imported too, but has no consumer in Warren`,
       'Delete that queue after the migration.',
     );
   return notes;
@@ -175,7 +175,8 @@ export function whyPaused(bridge: Item): string | null {
   const { component, name, vhost = '/', value } = bridge;
   const what = `${component} '${name}'${vhost === '/' ? '' : ` in vhost '${vhost}'`} stays paused`;
   if (Object(value).paused === true) return null;
-  if (isCounting(bridge)) return `${what}, because its src-delete-after count would restart from zero`;
+  if (isCounting(bridge))
+    return `${what}, because it would count the messages for src-delete-after from zero again, and could move too many`;
   return isRemote(bridge)
     ? `${what}, because it connects to another broker: resume the ${component} only if it no longer runs in the old cluster`
     : null;

@@ -51,7 +51,7 @@ const queueRules: readonly (Note & { readonly selects: (queue: QueueRow) => bool
   },
   {
     selects: (queue) => !isMqttSession(queue) && queue.type !== 'stream' && (dropsBursts(queue) || hasExpiry(queue)),
-    what: 'The migration moves messages in bursts and restarts their time to live. This affects these queues, which have a TTL, an expiry or a length limit',
+    what: 'The migration moves messages in bursts and restarts their time to live. These queues have a TTL, an expiry or a length limit, so they may drop messages during the migration',
     step: 'If these queues must not drop messages, remove their TTL, expiry and length limits on both brokers during the migration.',
   },
   {
@@ -70,7 +70,7 @@ export function differencesOf(definitions: Definitions): Note[] {
   const delaying = rowsOf<QueueRow>(definitions, 'exchanges').filter(({ type }) => type === 'x-delayed-message');
   if (delaying.length > 0)
     notes.push({
-      what: `Delayed messages move only when they are due. Exchanges with delayed messages: ${named(delaying.map(labelOf))}`,
+      what: `A delayed message can be migrated only after its delay has ended. These exchanges may hold delayed messages: ${named(delaying.map(labelOf))}`,
       step: 'Keep RabbitMQ and the migration running until the last delayed message is due. For a RabbitMQ cluster, add --from-nodes.',
     });
   return notes;
@@ -82,7 +82,7 @@ const missingPlugins: Readonly<Record<string, string>> = {
   rabbitmq_auth_backend_http: 'Create the users in Warren, or use OAuth 2 tokens.',
   rabbitmq_event_exchange: 'Read the audit log, or subscribe to the MQTT topics below $SYS/brokers.',
   rabbitmq_message_deduplication: 'Publish with the header x-deduplication-id.',
-  rabbitmq_random_exchange: 'Let the consumers share one queue.',
+  rabbitmq_random_exchange: 'Instead of a random exchange, let the consumers share one queue.',
   rabbitmq_recent_history_exchange: 'Use a stream, or retained MQTT messages.',
   rabbitmq_sharding: 'Use a topic with partitions, or an x-modulus-hash exchange with your own queues.',
   rabbitmq_stream: "Read and write streams with AMQP, HTTP or Kafka clients in place of RabbitMQ's stream clients.",

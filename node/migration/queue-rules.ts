@@ -110,7 +110,8 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLette
       return `${setting} is ${own} on Warren, but ${Number.isFinite(other) ? other : 'not set'} on the source broker`;
   }
   const age = valuesOf(here, 'max-age').find((own) => !valuesOf(there, 'max-age').includes(own));
-  if (here.type === 'stream' && age !== undefined) return `max-age is '${age}' on Warren, but not on the source broker`;
+  if (here.type === 'stream' && age !== undefined)
+    return `max-age is '${age}' on Warren, but different or not set on the source broker`;
   const canOverflow = !isLengthSafe && lengthSettings.some((setting) => Number.isFinite(limitOf(here, setting)));
   const isAtLeastOnce = hasDeadLetters(there) && textOf(there, 'dead-letter-strategy') === 'at-least-once';
   const mustBeEqual = {

@@ -70,6 +70,6 @@ export function awaitedReplicas(status: Status, beganEmpty: boolean): string | n
   // The lost node votes on the metadata until it has left.
   const canLeave = takesReplicas && placements.every(({ leader }) => leader !== 0);
   return canLeave && nodes.some((one) => isLost(one.node))
-    ? 'this node is new, and is waiting because an unreachable node that is being removed has not left the cluster yet'
+    ? 'this node is new, and is waiting for the cluster to finish removing an unreachable node'
     : null;
 }

@@ -244,13 +244,13 @@ function inspect(path: string): Found | string {
   if (!names.includes('identity')) {
     const foreign = names.find((name) => !harmlessPattern.test(name));
     if (foreign !== undefined) {
-      return `data directory ${path}: has no identity file and is not empty ("${foreign}"): a directory with this entry but no identity file is either damaged or not a Warren data directory`;
+      return `data directory ${path}: has no identity file and is not empty ("${foreign}"): the directory is either damaged or not a Warren data directory`;
     }
     return { identity: null, owner: livingOwner(path) };
   }
   // The first incarnation is durable before the identity, and each file outlives the creation of the next. Without any, numbers would repeat.
   if (incarnations(path).length === 0)
-    return `data directory ${path}: damaged: its incarnation file is missing. The node needs this file, which counts its restarts, to start safely`;
+    return `data directory ${path}: damaged: its incarnation file is missing. This file counts the node's restarts, and the node cannot start safely without it`;
   const identity = readIdentity(path);
   if (
     typeof identity === 'object' &&
@@ -259,7 +259,7 @@ function inspect(path: string): Found | string {
   )
     return (
       `data directory ${path}: its store is missing, including messages that this node confirmed. The node must not start under its old ` +
-      'identity. Restore the store, or replace the node with one that has a new name (warren cluster replace)'
+      'identity. Restore the "store" subdirectory, or replace the node with one that has a new name (warren cluster replace)'
     );
   return typeof identity === 'string' ? identity : { identity, owner: livingOwner(path) };
 }
@@ -337,9 +337,9 @@ function refusal(config: NodeConfig, found: Found): string | null {
 }
 
 const secondClusterText = ({ dataFolder, name }: NodeConfig): string =>
-  `data directory ${dataFolder}: node ${name} formed a second cluster when it started with an empty directory, but the node is still a member of its earlier cluster. ` +
-  'Replace the node in the earlier cluster (warren cluster replace). To save the messages in this directory, start the node with ' +
-  `--cluster.rescue accept-loss and run warren backup. If the earlier cluster is obsolete, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
+  `data directory ${dataFolder}: node ${name} formed a second cluster when it started with an empty directory, but its original cluster still lists it as a member. ` +
+  'In the original cluster, replace this node with a new node (warren cluster replace). To save the messages in this directory, start the node with ' +
+  `--cluster.rescue accept-loss and run warren backup. If you no longer need the original cluster, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
 
 function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, identity: Identity): string | null {
   if (join !== null)
@@ -353,7 +353,7 @@ function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, ide
     return `belongs to a cluster that was formed with shards = ${identity.shards}, not ${settings.shards}: this setting cannot be changed later`;
   // Other nodes may have committed the prepared cluster. Once this one has too, the setting no longer counts.
   if (!identity.committed && identity.replication !== settings.replication)
-    return `belongs to a cluster that began to form with replication = ${identity.replication}, not ${settings.replication}: restart the node with replication = ${identity.replication}. After the cluster has formed, change the replication factor with "warren cluster replication"`;
+    return `belongs to a cluster that began to form with replication = ${identity.replication}, not ${settings.replication}. The setting cannot change while the cluster is forming: restart the node with replication = ${identity.replication}. After the cluster has formed, change the replication factor with "warren cluster replication"`;
   return null;
 }
 

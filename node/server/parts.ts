@@ -492,14 +492,14 @@ class Parts implements NodeParts {
   }
 
   async rebuild(group: number): Promise<string | null> {
-    return this.#siblings === null ? 'there is no cluster yet' : this.#siblings.rebuild(group);
+    return this.#siblings === null ? 'this node is not part of a cluster yet' : this.#siblings.rebuild(group);
   }
 
   async leave(node: number, isForced: boolean): Promise<string | null> {
-    if (this.#cluster === null) return 'there is no cluster yet';
+    if (this.#cluster === null) return 'this node is not part of a cluster yet';
     const name = this.#cluster.metadata.member(node)?.name ?? '';
     if (nodeOfProcess(name) !== name)
-      return `cluster member ${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}: specify the node name to remove the whole node, or lower its node.processes setting`;
+      return `cluster member ${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}. To remove the whole node, specify the node name. To run fewer processes, lower node.processes on that node`;
     return this.#cluster.leave(node, isForced);
   }
 

@@ -123,7 +123,7 @@ export async function runProcess(
   if (strangers.length > 0)
     log.warn(
       { folder: config.dataFolder, strangers },
-      `${config.name} is starting with an empty data directory, but data.folder also contains the data of ${strangers.join(', ')}: to use that data, set node.name to the name of the node that wrote it`,
+      `${config.name} is starting with an empty data directory, but data.folder contains data directories for other node names: ${strangers.join(', ')}. To use one of those directories, set node.name to the name of the node that wrote it`,
     );
   const asRoot = rootWarning(config.dataFolder);
   if (asRoot !== null) log.warn({ folder: config.dataFolder }, asRoot);

@@ -182,7 +182,7 @@ class Server implements NodeServer {
       if (refused !== null && refused !== this.#cannotLeave)
         log.warn(
           { reason: refused },
-          'the node has more processes than node.processes allows, but this extra process cannot transfer its replicas yet, so it keeps running',
+          'the node has more processes than node.processes allows. This extra process will keep running until it can transfer its replicas',
         );
       this.#cannotLeave = refused;
       this.#report();

@@ -122,7 +122,7 @@ export class Siblings {
     const text = next === undefined ? await this.#render(path, query) : this.#texts.get(reader);
     if (text === undefined)
       throw new Error(
-        'this process discarded its metrics before the requesting process had read them all; request the metrics again',
+        'the metrics snapshot of this process was discarded before it had been read completely; request the metrics again',
       );
     this.#texts.delete(reader);
     const end = at + pageLength;

@@ -72,5 +72,5 @@ function compileTest(wanted: Value): Test | string {
   if (wanted.startsWith('&p:')) return (value) => isBytes(value) && affix.equals(value.subarray(0, affix.length));
   if (wanted.startsWith('&s:'))
     return (value) => isBytes(value) && affix.equals(value.subarray(value.length - affix.length));
-  return "the modifier is unknown; write '&p:' for a prefix, '&s:' for a suffix, or '&&' for a leading &";
+  return "the modifier is unknown; start the value with '&p:' (prefix), '&s:' (suffix) or '&&' (a literal &)";
 }

@@ -33,8 +33,8 @@ function readWord(text: string): Meaning<Scalar> | string {
   if (text === 'TRUE' || text === 'FALSE') return literal(text === 'TRUE');
   if (keywords.has(text)) return { kind: 'sign', text };
   const upper = text.toUpperCase();
-  if (keywords.has(upper)) return `write ${upper} for the keyword, or [${text}] for a property`;
-  return reserved.has(upper) ? `${upper} is not supported; write [${text}] for a property` : application(text);
+  if (keywords.has(upper)) return `write ${upper} if you mean the keyword, or [${text}] if you mean a property`;
+  return reserved.has(upper) ? `${upper} is not supported; if you mean a property, write [${text}]` : application(text);
 }
 
 function readDelimitedName(text: string): Meaning<Scalar> | string {

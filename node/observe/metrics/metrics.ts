@@ -44,7 +44,7 @@ export function renderMetrics(
   if (clients !== null)
     out.counter(
       'warren_broadcasts_dropped_total',
-      'Messages dropped because a subscriber without a queue, such as an MQTT client with a clean session, read too slowly. Warren also disconnects the subscriber, unless the dropped message was transient (QoS 0).',
+      'Messages dropped because a subscriber read too slowly. Covers only subscribers that have no queue to buffer their messages, such as MQTT clients with a clean session. Warren also disconnects the subscriber, unless the dropped message was transient (QoS 0).',
       [[{}, clients.tallies.broadcastsDropped]],
     );
   if (measures.statistics) {
@@ -154,7 +154,7 @@ function writePushes(out: Exposition, bridges: readonly BridgeStatus[]): void {
   );
   out.counter(
     'warren_push_failed_total',
-    'Failed attempts of a push to deliver messages to its HTTP endpoint. Excludes failures caused by an outage of the endpoint.',
+    'Failed attempts of a push to deliver messages to its HTTP endpoint. Attempts that fail because the endpoint is unavailable are not counted.',
     each('failed'),
   );
   out.counter(
@@ -226,7 +226,7 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
   ]);
   out.gauge(
     'warren_incarnation',
-    'A number that identifies the current run of this node. The number increases each time the node starts, and each time the cluster declares the node dead (fences it).',
+    'The incarnation number of this node. It increases each time the node starts, and each time the cluster declares the node dead.',
     [[{}, incarnation]],
   );
   out.gauge('warren_ready', '1 if this node is ready to serve clients.', [[{}, flag(status.ready)]]);
@@ -273,12 +273,12 @@ function writeLog(out: Exposition, { status: { log }, writeTimes, confirmTimes, 
   out.gauge('warren_log_bytes', 'Size of the Raft log on disk.', [[{}, log.bytes]]);
   out.gauge(
     'warren_log_bound_bytes',
-    'Target maximum size of the Raft log. Compaction keeps the log below this size.',
+    'Size that compaction aims to keep the Raft log below. It grows with the amount of data that is still needed.',
     [[{}, log.boundBytes]],
   );
   out.gauge(
     'warren_log_live_bytes',
-    'Size of the data that is still needed in the older part of the Raft log. Compaction cannot free this space.',
+    'Size of the data that compaction must keep in old Raft log files, such as messages that are still in queues.',
     [[{}, log.liveBytes]],
   );
   out.gauge('warren_log_cached_bytes', 'Size of the Raft log entries cached in memory.', [[{}, log.cachedBytes]]);

@@ -98,7 +98,7 @@ const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
   kind: 'losses-not-listed',
   object: { kind: 'cluster', name: 'queues' },
   since: firstAt,
-  text: 'More queues have discarded unconsumed messages than can be listed here',
+  text: 'Other queues have also discarded unconsumed messages, but are not listed here',
   cause: `each Warren process reports only the ${lossesListedMax} queues with the most recent losses`,
   hint: 'to find the other queues, request /metrics/detailed?family=queue_balance_metrics',
 });
@@ -107,7 +107,7 @@ function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Meta
   if (reason === 'deleted_with_queue' && clientIdOf(name) !== null)
     return 'an MQTT session is deleted when it expires or when its client connects with a clean start. Connect without a clean start, or raise the session expiry';
   if (reason === 'dropped_at_limit' && metadata.effectiveArguments(uid)?.['x-overflow'] === 'reject-publish')
-    return 'raise the length limit or add consumers. If the dropped messages were dead letters, set the dead-letter strategy of their source queues to at-least-once, which makes dead letters wait until this queue has space';
+    return 'raise the length limit or add consumers. If this is a dead-letter queue, set the dead-letter strategy to at-least-once on the queues that dead-letter to it. Dead letters then wait until this queue has space';
   return lossTexts[reason]!.hint;
 }
 
@@ -124,7 +124,7 @@ function findingOfLoss(loss: QueueLoss, vhost: string, metadata: Metadata): Find
       since: firstAt,
       text: `Delayed-message exchanges in virtual host ${vhost} dropped at least ${count(total, 'message')}`,
       cause:
-        'the messages could not be routed when their delay ended, because the binding, the queue or the exchange did not exist',
+        'the messages could not be routed when their delay ended, because the binding, the queue or the exchange did not exist at that time',
       hint: 'do not delete an x-delayed-message exchange or its bindings while it still has delayed messages',
     };
   return {

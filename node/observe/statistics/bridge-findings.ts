@@ -107,7 +107,7 @@ export const findingOfLeftover = ({ vhost, name }: QueueRecord, { ready, waitsSi
   since: waitsSince,
   text: `Queue ${name} still has ${count(ready, 'message')} left over from a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
   cause:
-    'the shovel or push that used this queue as a buffer was deleted, or its source was changed, before it had forwarded all messages',
+    'this queue buffered messages for a shovel or a push (delivery to an HTTP endpoint). That shovel or push was deleted or given a different source before it had forwarded all messages',
   hint: 'move or purge the messages. Warren then deletes the empty queue',
 });
 
@@ -135,7 +135,7 @@ export const findingOfLinks = (clusterName: string, linksMax: number): Condition
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
   text: `Policies require more than ${count(linksMax, 'federation link')}: links above this limit are not running`,
-  cause: `each federated queue or exchange needs one link per upstream. This warning also appears if the policies of one virtual host use more than ${searchesMax} different upstream sets and upstream patterns in total`,
+  cause: `each federated queue or exchange needs one link per upstream. A second limit also causes this warning: the policies of one virtual host can use at most ${searchesMax} different upstream sets and upstream patterns in total`,
   hint: 'narrow the policy patterns, or raise bridges.links.max on every node',
 });
 

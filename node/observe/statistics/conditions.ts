@@ -66,7 +66,7 @@ function refusedCertificates({ nodes }: ClusterStatus): Condition[] {
       object: { kind: 'node', name },
       text: `Other nodes reject the TLS certificate of ${name}`,
       cause,
-      hint: `on ${name}, replace the files configured in peer.tls.certificate.file and peer.tls.key.file. Alternatively, update peer.tls.ca.file and peer.tls.crl.file on the other nodes. New connections use the new files without a restart`,
+      hint: `on ${name}, replace the files configured in peer.tls.certificate.file and peer.tls.key.file. If the other nodes should accept the current certificate, update their peer.tls.ca.file and peer.tls.crl.file instead. New connections use the new files without a restart`,
     };
   });
 }
@@ -180,7 +180,7 @@ function surplusConditions({ clusterName, placements, replication }: ClusterStat
       object: { kind: 'cluster', name: clusterName },
       text: `Messages in ${shardCount(larger.length)} still have more copies than the replication factor of ${replication}`,
       cause:
-        'the replication factor was lowered. A shard removes its extra replicas only when the replicas that it will keep are reachable and have all the data',
+        'the replication factor was lowered. Warren removes the extra replicas only when the remaining replicas are reachable and up to date',
       hint: 'keep all nodes running until the extra replicas have been removed. `warren cluster replication` shows the progress',
     },
   ];
@@ -328,7 +328,7 @@ function drainConditions({ drained, name: process }: ClusterStatus): Condition[]
       object: { kind: 'node', name },
       text: `Node ${name} is drained: the other nodes have taken over its work`,
       cause: 'an administrator drained the node for maintenance',
-      hint: `stop the node for maintenance. To return it to service, restart it or run \`warren drain ${name} --end\``,
+      hint: `you can now stop the node for maintenance. To return it to service, restart it or run \`warren drain ${name} --end\``,
     },
   ];
 }
@@ -398,7 +398,7 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         cause: halted,
         hint:
           waitsFor === null
-            ? `run \`warren rebuild ${name}\` with --http set to the HTTP address of node ${self}`
+            ? `run \`warren rebuild ${name} --http ADDRESS\`, where ADDRESS is the HTTP address of node ${self}`
             : `the rebuild will start automatically, but cannot start yet: ${waitsFor}`,
       });
     else if (repairing)

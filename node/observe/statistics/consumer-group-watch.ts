@@ -113,7 +113,7 @@ export function findingOfGroup({ group, lag, pace, growsSince }: Course): Findin
     ...(members !== 0 &&
       held > lag / 2 && {
         cause: `an open transaction is blocking ${count(held, 'record')}`,
-        hint: 'run `warren transactions` to find the producer of the transaction, then check that producer',
+        hint: 'run `warren transactions` to find the producer of the transaction, then check why it has not committed or aborted',
       }),
   };
 }

@@ -71,7 +71,7 @@ export function findingOfQueue({ vhost, name }: QueueRecord, depth: Depth, clien
       object,
       since,
       text: `${isGrowing ? grows : `Queue ${name} has a backlog of ${count(ready, 'message')}`}: all its consumers have selectors`,
-      cause: `messages that match no selector remain in the queue. The consumers process ${count(rounded(acknowledged), 'message')} per second`,
+      cause: `messages that match no selector remain in the queue. The consumers process only matching messages, currently ${count(rounded(acknowledged), 'message')} per second`,
       hint: 'compare the selectors with the waiting messages. Start a consumer for the unmatched messages, or set message-ttl on the queue',
     };
   if (acknowledged === 0)

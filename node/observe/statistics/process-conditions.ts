@@ -25,7 +25,7 @@ function tooMany({ node, others }: OwnProcesses): Condition[] {
           severity: 'warning',
           kind: 'process-surplus',
           object: { kind: 'node', name: node },
-          text: `Node ${node} is running more processes than node.processes specifies, because Warren cannot remove the extra process ${name} from the cluster`,
+          text: `Node ${node} is running more processes than node.processes specifies: the extra process ${name} cannot leave the cluster yet`,
           cause: state.cannotLeave,
           hint: `process ${name} continues to run normally, and Warren automatically retries removing it from the cluster`,
         },

@@ -33,6 +33,7 @@ export const findingOfReaders = ({ vhost, name }: QueueRecord, readers: number):
   kind: 'named-readers-near-limit',
   object: { kind: 'queue', name, vhost },
   text: `Stream ${name} has ${readers} named readers (consumers with a saved offset) and will reject new named readers once it reaches the limit of ${streamBounds.placesMax}`,
-  cause: 'every saved offset counts toward the limit until its named reader, push or shovel is deleted',
+  cause:
+    'each named reader counts toward the limit until it is deleted, even if it is no longer in use. Pushes and shovels that read the stream also count',
   hint: 'list the readers with "warren streams show", and delete unused readers with "warren groups delete NAME --protocol amqp"',
 });

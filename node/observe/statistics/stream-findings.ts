@@ -31,7 +31,7 @@ export function findingOfProducers(stream: QueueRecord | undefined): Condition |
     object: { kind: 'queue', name, vhost },
     text: `New idempotent Kafka producers are blocked: stream ${name} cannot track any more producers`,
     cause:
-      'too many producers have written to this stream in the last 15 minutes, and the shared pool for tracking additional producers is also full',
+      'too many producers have written to this stream in the last 15 minutes. The stream has used up both its own producer slots and the spare slots that it shares with other streams',
     hint: 'reuse producers instead of creating a producer for each record, or set enable.idempotence=false in the clients',
   };
 }

@@ -80,7 +80,7 @@ function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
     object: objectOf(topic),
     text: `Topic ${name} is missing partition ${missing}, so Kafka clients cannot see ${count(hidden, 'higher-numbered partition')}`,
     cause: isUnbound
-      ? `stream ${stream.name} should store this partition, but is not bound to the topic's exchange`
+      ? `stream ${stream.name} has the name of this partition, but is not bound to the topic's exchange`
       : `the stream for this partition was deleted or never created. The next existing stream is ${partitions[missing]!.stream.name}`,
     hint: isUnbound
       ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
@@ -94,8 +94,8 @@ const driftOf = (topic: TopicState): Condition => ({
   object: objectOf(topic),
   text: `Topic ${topic.name} may remove records earlier than its retention settings specify`,
   cause:
-    'each partition is stored in a stream, and release 0.2 allowed these streams to have different retention limits than the topic. The upgrade from that release is not finished',
-  hint: 'set the retention of the topic with "warren topics change", even to its current value. Alternatively, finish the upgrade: Warren will use either the retention of the topic or the retention of its streams, whichever is longer',
+    'the streams that store the partitions have different retention limits than the topic. Release 0.2 allowed this, and the upgrade from 0.2 is not finished yet',
+  hint: 'set the retention of the topic with "warren topics change"; repeating the current value is enough. Alternatively, finish the upgrade: Warren then compares the retention of the topic with that of its streams, and applies the longer one',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
@@ -109,8 +109,8 @@ function adjustmentOf(topic: TopicState): Condition | null {
     text: `Topic ${name} and the streams that store its partitions had different retention limits: the longer limits now apply`,
     cause:
       changed === ''
-        ? 'the topic already had the longer limits, so the upgrade applied the topic settings to the streams'
+        ? 'the topic had longer retention than its streams, so the upgrade applied the topic settings to the streams'
         : `the upgrade set ${changed}`,
-    hint: 'check the retention of the topic. To clear this warning, set any topic setting with "warren topics change", even to its current value',
+    hint: 'check that the topic has the retention that you want. To clear this warning, set any topic setting with "warren topics change"; repeating the current value is enough',
   };
 }
