@@ -83,7 +83,7 @@ export class Sessions {
     if (token.length <= this.#lengthMax) return token;
     throw new BrokerError(
       'not-allowed',
-      "this user's token scopes are too long for a web UI session (oauth.token.bytes.max)",
+      "this user's token scopes are too long for a web UI session: use a token with fewer scopes, or raise oauth.token.bytes.max",
     );
   }
 

@@ -149,7 +149,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
     this.#unreachable.add(address);
     this.#host.warn(
       { node, address },
-      'a remote Kafka client was given a node address that it cannot reach: set kafka.address on the unreachable node',
+      'a node advertised a loopback address to a remote Kafka client, which cannot reach it: set kafka.address on that node',
     );
   }
   warnOnce(facts: Readonly<Record<string, string>>, text: string): void {

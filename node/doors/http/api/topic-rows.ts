@@ -34,7 +34,7 @@ export const topicQuery = {
   reader: f.optional(
     f.about(
       f.text,
-      'Selects the consumer or consumer group for the lag history in the response: `kafka:NAME`, `amqp:NAME` or `redis:NAME`. The default is the slowest consumer or group.',
+      'The consumer or consumer group whose lag history is returned: `kafka:NAME`, `amqp:NAME` or `redis:NAME`. The default is the slowest consumer or group.',
     ),
   ),
 };

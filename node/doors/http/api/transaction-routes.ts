@@ -55,7 +55,7 @@ export function transactionRoutes({ admin }: Context): Route[] {
       'transactions/:vhost/abort',
       {
         about:
-          'Aborts an open Kafka transaction as if it had timed out. Returns 400 if the transaction is already committing or aborting, or if `number` does not match the current transaction. Returns 404 if the transactional ID has no transaction.',
+          'Aborts an open Kafka transaction as if it had timed out. Returns 400 if the transaction is already committing or aborting, or if the `number` in the request is not the number of the current transaction. Returns 404 if the transactional ID has no transaction.',
         body: abortBody,
         answers: whenDone,
       },

@@ -147,7 +147,7 @@ function checkQueueFields(
     if (field === undefined) continue;
     if (![...metadata.exchanges()].some(usesSet)) return;
     throw new Unsupported(
-      `${what}[${at}].${field} cannot be changed, because the link's queue on the upstream broker keeps its original arguments: use an upstream with a different name`,
+      `${what}[${at}].${field} cannot be changed, because the link's queue on the upstream broker keeps its original arguments: to use a new value, define an upstream with a different name and list that upstream in the set`,
     );
   }
 }

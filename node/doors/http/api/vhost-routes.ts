@@ -26,7 +26,7 @@ export const vhostBody = f.object({
   metadata: f.unchecked({
     type: 'object',
     description:
-      'An object that can contain `description`, `tags` and `default_queue_type`, instead of setting these fields at the top level.',
+      'Another way to set `description`, `tags` and `default_queue_type`: put them in this object instead of at the top level of the body.',
   }),
   // RabbitMQ takes these too.
   defaultqueuetype: f.unchecked({ type: 'string', deprecated: true }),
@@ -86,7 +86,7 @@ function refuseHidingDatabase(metadata: Pick<MetadataView, 'queues'>, name: stri
   const queue = /^[1-9]\d?$/.test(name) ? queueOfDatabase(metadata.queues(), null, Number(name)) : null;
   if (queue !== null)
     throw badRequest(
-      `vhost '${name}' was not created: a vhost with this name would replace Redis database ${name}, so Redis clients would no longer see the database's existing keys, such as queue '${queue}'. Choose another name, or first delete the queues in Redis database ${name}`,
+      `vhost '${name}' was not created: Redis clients use a vhost whose name is a number as the database with that number. The new vhost would replace Redis database ${name} and hide its existing keys, such as queue '${queue}'. Choose another name, or first delete the queues in Redis database ${name}`,
     );
 }
 

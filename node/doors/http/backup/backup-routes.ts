@@ -39,7 +39,7 @@ export function backupRoutes(context: Context): Route[] {
       'backups/:backup',
       {
         about:
-          'Starts a [backup](../operations/backup.md). For a running backup, the request resets the idle timeout (`backup.idle.seconds`) after which the nodes release its snapshots.',
+          'Starts a [backup](../operations/backup.md). Repeat the request to keep the backup alive. If a backup is idle for `backup.idle.seconds`, the nodes release its snapshots.',
         names,
         answers: { 200: BackupSource },
       },
@@ -75,7 +75,7 @@ export function backupRoutes(context: Context): Route[] {
       'POST',
       'backups/:backup/cuts',
       {
-        about: 'Creates a point-in-time snapshot of all Raft groups (a cut) for a backup.',
+        about: 'Creates a point-in-time snapshot of all Raft groups for a backup. This snapshot is called a cut.',
         names,
         body: cutBody,
         answers: { 200: BackupCut },
@@ -112,7 +112,7 @@ export function backupRoutes(context: Context): Route[] {
       'backups/:backup/pages',
       {
         about:
-          "Returns one page of a Raft group's backup snapshot. Request the pages in order. Only the most recently returned page can be requested again. An empty page marks the end.",
+          "Returns one page of a Raft group's backup snapshot. Request the pages in order. You can retry the last page that you requested, but you cannot go back to earlier pages. An empty page marks the end.",
         names,
         query: { ...part, page: f.digits(12) },
         ...answersBytes,
@@ -134,7 +134,7 @@ export function backupRoutes(context: Context): Route[] {
           ...answersBytes.answerHeaders,
           'warren-next': 'The offset at which the next request should start.',
           'warren-lost':
-            'Present if the requested records before the offset in `warren-next` no longer exist on any node.',
+            'Present if records are lost: no node has the records from `from` up to the offset in `warren-next`.',
         },
       },
       async (request, { backup }) => {

@@ -38,7 +38,7 @@ export async function restoreMetadata(target: MetadataTarget, { run, rows }: Met
   if (run !== undefined && runIn(target.metadata)?.began !== run)
     throw new BrokerError(
       'precondition-failed',
-      'another command has ended this restore by finishing or abandoning it',
+      'another command has ended this restore: the restore was either completed or abandoned',
     );
   const restorer = new Restorer(target, run !== undefined);
   let running: Promise<void>[] = [];
@@ -115,7 +115,7 @@ class Restorer {
         );
         if (isDoubtful)
           this.notes.push(
-            `${describe(row.component, row.name, row.vhost)} was restored as paused, because user '${user}' in this cluster may not be the same user as in the backup. Resume the ${row.component} if it should run as this user`,
+            `${describe(row.component, row.name, row.vhost)} was restored as paused, because it runs as user '${user}', and the user with that name in this cluster may be a different account than the one in the backup. Resume the ${row.component} if it should run as this user`,
           );
         if (problem !== null)
           this.notes.push(`${describe(row.component, row.name, row.vhost)} was skipped: ${problem}`);
@@ -154,7 +154,7 @@ class Restorer {
       if (code === ResultCode.inUse)
         throw new BrokerError(
           'unavailable',
-          `vhost '${row.name}' cannot be restored yet: a deleted vhost still uses the same internal ID. Try again after the deleted vhost's queues have been removed`,
+          `vhost '${row.name}' cannot be restored yet: a deleted vhost still uses the same internal ID, until Warren has finished removing that vhost's queues. Try again later`,
         );
     }
     await this.#set({ ...row, kind: 'setVhost' }, present);
@@ -172,7 +172,7 @@ class Restorer {
       await this.#set({ kind: 'setUserLimit', user: name, name: limit, value }, present);
     if (keys.some((key) => sealer.stateOf(key) === 'lost'))
       this.notes.push(
-        'the restored access keys will not work until cluster.secret.previous is set to the old cluster.secret on all nodes',
+        'the restored access keys will not work yet: on all nodes, set cluster.secret.previous to the cluster.secret of the cluster that was backed up',
       );
   }
 

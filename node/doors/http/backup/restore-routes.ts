@@ -39,12 +39,12 @@ const target = {
   queue: f.optional(
     f.about(
       f.shortText,
-      'The queue or stream to restore. Omit it to restore the delayed messages stored by exchanges.',
+      'The queue or stream to restore. Omit it to restore the messages that are waiting in `x-delayed-message` exchanges.',
     ),
   ),
   series: f.about(
     f.digits(15),
-    'A number that `warren restore` derives from the backup ID and the queue or stream. Use the same number in every request for that queue or stream.',
+    'A number that identifies the restore of one queue or stream. Use the same number in every request for that queue or stream. `warren restore` derives the number from the backup ID and the queue or stream.',
   ),
 };
 const onlyVhost = f.optional(f.about(f.shortText, 'Limits the request to this virtual host.'));
@@ -57,7 +57,7 @@ const offsetsBody = f.exactObject({
 const groupBody = f.exactObject({ vhost: f.shortText, group: f.text });
 const ageBody = f.exactObject({
   vhost: f.shortText,
-  stream: f.about(f.shortText, 'The stream name of any partition of the topic. It identifies the topic to change.'),
+  stream: f.about(f.shortText, 'Selects the topic to change: the name of any stream that is one of its partitions.'),
   milliseconds: f.about(f.wholeNumber(-1), 'The retention time in milliseconds. -1 means no limit.'),
 });
 
@@ -148,7 +148,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/steps',
       {
         about:
-          'Returns the restore progress of a queue or stream. For a stream, the request first performs the action that `kind` in the body selects.',
+          'Performs one step in the restore of a queue or stream, and returns the progress. The `kind` field of the body names the step. The step `look` only returns the progress.',
         query: target,
         body: f.anyObject,
         answers: { 200: RestoreState },
@@ -176,7 +176,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           ...target,
           after: f.about(
             f.digits(15),
-            'Where the body starts in the backup. For a queue, the number of earlier messages. For a stream, the offset after the previous record.',
+            'The position in the backup at which the data in this request starts. For a queue, this is the number of messages that come before the data. For a stream, this is the offset of the previous record plus 1.',
           ),
         },
         content: { 'application/octet-stream': null },
@@ -236,7 +236,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/max-age',
       {
         about:
-          "Sets a topic's retention time, unless one of its partitions already has a longer retention time. Requires no permissions in the topic's virtual host.",
+          "Sets a topic's retention time, but never shortens it: if any partition already keeps records longer, nothing changes. Requires no permissions in the topic's virtual host.",
         body: ageBody,
         answers: whenDone,
       },

@@ -42,7 +42,7 @@ export function runRoutes({ admin }: Context): Route[] {
       'PUT',
       'restore/run',
       {
-        about: 'Starts a full restore, or records the progress of the one that is already running.',
+        about: 'Marks a full restore as started. If that restore is already running, saves its progress instead.',
         body: runBody,
         answers: { 200: RestoreRun },
       },

@@ -63,15 +63,15 @@ export class MqttPlan {
     const warnings: string[] = [];
     if (this.#sparkplug.length > 0)
       warnings.push(
-        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. To match these keys, the import added a copy of each Sparkplug binding of amq.topic, with a prefix such as spBv1/0. The original bindings are: ${named(this.#sparkplug)}`,
+        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. The imported Sparkplug bindings of amq.topic do not match these keys, so the import added a copy of each binding, with a key that starts with spBv1/0 instead of spBv1.0, for example. The original bindings are: ${named(this.#sparkplug)}`,
       );
     const bindings =
       this.#ambiguous.length > 0
-        ? `. Also check the following bindings of amq.topic, and write / in the key where the MQTT topic has a dot: ${named(this.#ambiguous)}`
+        ? `. Also check the following bindings of amq.topic. If a dot in a binding key stands for a dot in the MQTT topic, replace that dot with /: ${named(this.#ambiguous)}`
         : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
-        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. Where an MQTT topic has a dot, write [./] in topic permissions, and / in the routing keys that AMQP publishers use${bindings}`,
+        `a dot in an MQTT topic does not separate words in Warren. The dot becomes / in the routing key: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write each of these dots as [./] in topic permissions. AMQP publishers must write each of these dots as / in their routing keys${bindings}`,
       );
     return warnings;
   }

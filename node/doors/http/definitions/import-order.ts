@@ -167,7 +167,7 @@ export function contradictions(metadata: MetadataView, plan: Planned, turns: Tur
   const problemOf = ({ item: { vhost, what, wanted } }: PartitionBinding) => {
     const { name } = wanted.destination;
     if (!plain.has(keyOf(vhost, name)) || metadata.queue(vhost, name) === undefined) return [];
-    return `${what}: stream '${name}' would become a partition of topic '${wanted.source}', but the file gives the stream its own settings. Remove those settings or this binding`;
+    return `${what}: stream '${name}' would become a partition of topic '${wanted.source}', but the file also gives the stream its own settings. A partition uses the settings of its topic. Remove either the stream's settings or this binding from the file`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
@@ -182,7 +182,7 @@ export function orderProblems(metadata: MetadataView, plan: Planned, turns: Turn
     if (!vhosts.has(vhost) || own === undefined) return [];
     const hadTerms = hasTerms(own) || hasTerms(metadata.topics.inPartitions(vhost, wanted.source));
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
-    return `${what}: the file changes policies and also adds the existing stream '${wanted.destination.name}' to topic '${wanted.source}'. These changes are not applied atomically, so between them a lower retention limit could apply and delete records. Move the policies to a separate file, and first import whichever file keeps records longer`;
+    return `${what}: the file changes policies and also adds the existing stream '${wanted.destination.name}' to topic '${wanted.source}'. Warren applies these two changes one after the other. In between, the stream could get a lower retention limit and lose records. Move the policies to a second file. Of the two files, first import the one that sets the longer retention`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
@@ -203,7 +203,7 @@ export function partialPolicyProblems(
       return `${skipped.get(vhost)} would be skipped, but other policies in the file change the retention of streams in vhost '${vhost}'. Applying only some of the policies could delete records. Correct or remove the skipped policy`;
     const policies = plan.changes.flatMap((change) => (policyVhostOf(change) === vhost ? change.command : []));
     return Buffer.byteLength(JSON.stringify(policies)) > policiesBytesMax
-      ? `the policies of vhost '${vhost}' exceed 256 KiB, so they cannot be changed atomically. While only some of the policies are imported, a lower retention limit could apply and delete stream records. Import the policies in parts, starting with the policies that keep records longest`
+      ? `the policies of vhost '${vhost}' exceed 256 KiB, so they cannot be changed atomically. Partway through the import, a stream could get a lower retention limit and lose records. Split the policies into smaller files, and import the policies with the longest retention first`
       : [];
   });
 }

@@ -505,7 +505,7 @@ export class ImportPlan {
     if (from === null || to === null) throw new Unsupported('its source or destination cannot be imported');
     if (from === undefined) throw new Unsupported(`no exchange '${source}' in vhost '${vhost}'`);
     if (to === undefined && kind === 'queue' && destination.name.startsWith(generatedPrefix)) {
-      this.leftOut.push(`${what}: the queue '${destination.name}' was temporary and is not in the definitions`);
+      this.leftOut.push(`${what}: the server-named queue '${destination.name}' is not in the definitions`);
       return;
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);

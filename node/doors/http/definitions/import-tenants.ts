@@ -174,7 +174,9 @@ export class TenantPlan {
       throw new Unsupported(
         `${difference}, but Warren would apply it. Use separate policies for exchanges, streams and each queue type`,
       );
-    this.warnings.push(`${difference}. Its apply-to was changed to ${applyTo}, so that Warren behaves the same way`);
+    this.warnings.push(
+      `${difference}. Its apply-to was changed to ${applyTo}, so that Warren applies the policy only where RabbitMQ does`,
+    );
     return { ...policy, applyTo };
   }
 

@@ -202,7 +202,7 @@ export class TopicPlan {
     const found = topics.find(vhost, name);
     // Without records a name has one set of settings, and the topic in partitions owns it.
     if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || file.hidesStream(vhost, name)))
-      return `stream '${name}' has the same name as a topic, so the stream cannot have its own settings until the upgrade is finished ("warren upgrade finish")`;
+      return `stream '${name}' has the same name as a topic, and the cluster is being upgraded. The stream cannot have its own settings until the upgrade is finished ("warren upgrade finish")`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
       partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),
@@ -265,7 +265,7 @@ export class TopicPlan {
     const isPlain = streams[0]!.name === name;
     const owner = isPlain ? this.#metadata.topics.partitionOf(this.#metadata.queue(vhost, name)?.uid ?? 0) : undefined;
     if (owner !== undefined)
-      throw new Unsupported(`stream '${name}' is a partition of topic '${owner.topic}' and cannot be its own topic`);
+      throw new Unsupported(`stream '${name}' is a partition of topic '${owner.topic}' and cannot be a separate topic`);
     const hasStreams = streams.some((stream) => this.#metadata.queue(vhost, `${stream.name}`) !== undefined);
     for (const [at, stream] of streams.entries()) {
       const place = `${what}.streams[${at}]`;

@@ -63,7 +63,7 @@ export function readAccounts(accounts: unknown, what: string, exists: (vhost: st
   for (const [account, vhost] of Object.entries(accounts))
     if (vhost !== null && vhost !== firstVhost && (typeof vhost !== 'string' || !exists(vhost)))
       throw badRequest(
-        `${what}.accounts.${account}: a redrive policy refers to the vhost ${JSON.stringify(vhost)}, which does not exist; create it, or specify another vhost in this field`,
+        `${what}.accounts.${account}: a redrive policy refers to the vhost ${JSON.stringify(vhost)}, which does not exist; create the vhost, or map this SQS account ID to another vhost in the file`,
       );
   return { accounts } as WithAccounts;
 }
@@ -96,7 +96,7 @@ export class NotesImport {
     const own = { ...command, value: { uid: queue.uid, notes: JSON.parse(notes) } };
     // The uid can have more digits.
     if (tenantCommandProblem(own) === null) return own;
-    this.#warn(queue, 'its updated attributes and tags, which are too large');
+    this.#warn(queue, 'the latest changes to its SQS attributes and tags, which are too large');
     return null;
   }
 
@@ -118,7 +118,7 @@ export class NotesImport {
     const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
     this.#warn(
       queue,
-      `${fits ? 'its RedrivePolicy' : 'any attributes or tags'}, because the ARN in the RedrivePolicy refers to a deleted account or has an unrecognized format`,
+      `${fits ? 'its RedrivePolicy' : 'its SQS attributes and tags'}, because the dead-letter queue's ARN in the RedrivePolicy refers to a deleted account or has an unrecognized format`,
     );
     return fits ? rest : '{}';
   }

@@ -81,7 +81,7 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
         answers: { 200: Received, 204: null },
         otherType: '*/*',
         answerHeaders: {
-          'warren-handle': 'The handle with which to acknowledge or reject a message received with the `raw` encoding.',
+          'warren-handle': 'With the `raw` encoding: the handle that you use to acknowledge or reject the message.',
           'warren-delivery': "The message's `id`, `redelivered`, `failures` and `receives` fields, as JSON.",
           [propertiesHeader]: 'The message properties, as JSON.',
         },
@@ -169,7 +169,7 @@ async function receive(
     if (length <= propertiesBytesMax) return answer;
     // The message keeps its lease. Released, it would be first again, and stop every raw receiver of the queue.
     throw badRequest(
-      `the properties of the next message need a header of ${length} bytes, but the limit is ${propertiesBytesMax} (http.raw.properties.bytes.max). Wait until the lease expires and receive the message with the encoding auto or base64, or acknowledge or reject it with the handle '${first.handle}'`,
+      `the next message cannot be returned with the encoding raw: its properties need a header of ${length} bytes, but the limit is ${propertiesBytesMax} (http.raw.properties.bytes.max). The message is now leased to you. To read it, wait until the lease expires, then receive it with the encoding auto or base64. You can also acknowledge or reject it with the handle '${first.handle}'`,
     );
   });
 }

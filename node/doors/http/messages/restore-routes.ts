@@ -32,17 +32,17 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
         about:
           'Stores messages from another broker, unchanged and in order. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
         query: {
-          batch: f.about(f.shortText, 'A name for this batch, so that a retried request does not store duplicates.'),
+          batch: f.about(f.shortText, 'A name for this batch. Use the same name in a retry, to avoid duplicates.'),
           series: f.optional(
             f.about(
               f.shortText,
-              'The name of a series of batches whose messages have consecutive sequence numbers. Warren uses the series name and the sequence number to detect a message that was already stored by another batch.',
+              'A name that several batches share. Number the messages consecutively across these batches (see `first`). Warren treats a message as a duplicate if it has already stored one with the same series name and sequence number, even from another batch.',
             ),
           ),
           first: f.optional(f.about(f.digits(15), 'The sequence number of the first message.'), 0),
           whole: f.about(
             f.queryFlag,
-            'If true, the batch is never stored partially because of a queue limit. If the batch might not fit in the queue, the request fails with 413 and stores nothing.',
+            'If true, Warren first checks whether a queue limit could reject part of the batch. If so, the request fails with 413 and stores nothing.',
           ),
         },
         content: { 'application/octet-stream': null },
@@ -126,7 +126,7 @@ async function checkWhole(
     if (status === undefined || status.isShortOfIds)
       throw new BrokerError(
         'content-too-large',
-        'the queue might accept only part of this batch: send smaller batches',
+        'a queue limit could reject part of this batch, so nothing was stored: send smaller batches',
       );
   } else if (isLimited && overflow === 'reject-publish-dlx') {
     const status = await admin.queueStatus(queue);
@@ -148,6 +148,6 @@ const noRoom = ({ name }: QueueRecord, isShortOfIds: boolean) =>
   new BrokerError(
     'too-many-requests',
     isShortOfIds
-      ? `queue '${name}' cannot track any more message IDs in its deduplication window: try again after the window has passed`
+      ? `queue '${name}' cannot track any more message IDs for deduplication: try again when older IDs have expired from the deduplication window`
       : `queue '${name}' is full, or the next message would exceed its size limit: consume messages from the queue, or raise its limit`,
   );

@@ -22,7 +22,7 @@ const userPropertiesMax = 1_000;
 const base64 = f.matching(/^[A-Za-z0-9+/]*={0,2}$/, 'must be base64');
 const retainedBody = f.exactObject({
   topic: f.shortText,
-  payload: f.about(base64, 'The payload in base64. An empty payload deletes a previously imported message.'),
+  payload: f.about(base64, 'The payload in base64. If empty, the message imported earlier for this topic is deleted.'),
   qos: f.optional(f.wholeNumber(0, 2), 0),
   expiry_seconds: f.optional(f.wholeNumber(0, 2 ** 32 - 1), 0),
   payload_is_text: f.flag,
@@ -63,7 +63,7 @@ export const retainedRoutes = (context: Context): Route[] => [
     'mqtt-retained/:vhost/import',
     {
       about:
-        'Stores a retained MQTT message from another broker, unless a client has already set or cleared the retained message for that topic in this cluster. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
+        'Stores a retained MQTT message from another broker. If a client of this cluster has already set or cleared the retained message for that topic, nothing is stored. Used by [`warren migrate`](../protocols/migrate-rabbitmq.md).',
       body: retainedBody,
       answers: { 200: Restored },
     },

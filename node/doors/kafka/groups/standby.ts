@@ -11,7 +11,7 @@ export const standbyGeneration = 0;
 
 /** `type`: the protocol of the members. */
 export const standbyWarning = (type: string): string =>
-  `a consumer is waiting for all members with group.protocol=${type} to leave its group, and gets no partitions until then: use the same group.protocol for all members`;
+  `a consumer is waiting for all members with group.protocol=${type} to leave its group, because the consumer uses the other protocol. The consumer gets no partitions until they have left: use the same group.protocol for all members`;
 
 export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: number): Told | Refused {
   if (epoch > standbyEpoch) return unknownMember;

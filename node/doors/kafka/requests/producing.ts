@@ -103,7 +103,7 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
     errorMessage:
-      'the user or virtual host is over its rate limit, and too many throttled batches from disconnected producers are still waiting to be stored: produce more slowly',
+      'the user or virtual host is over its rate limit: produce more slowly. Warren cannot delay this batch, because too many throttled batches from producers that have since disconnected are still waiting to be stored',
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,

@@ -151,7 +151,7 @@ function valuesOf(form: HTMLFormElement, fields: readonly Field[]) {
 function keepDigits(_name: string, value: unknown, context?: { source: string }): unknown {
   if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
   if (context === undefined)
-    throw new Error('this browser cannot represent a large integer exactly. Put the integer in quotes');
+    throw new Error('an integer is too large for this browser to read exactly. Put the integer in quotes');
   return (JSON as JSON & { rawJSON(text: string): object }).rawJSON(context.source);
 }
 

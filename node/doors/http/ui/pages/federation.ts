@@ -39,7 +39,7 @@ const linkColumns = (showsVhost: boolean): readonly Column<FederationLink>[] => 
 ];
 
 const warning =
-  'All links to this upstream will be closed. Each federated exchange has a buffer queue on the upstream broker, and Warren also deletes these queues. If a link is currently disconnected, its buffer queue remains on the upstream broker and keeps growing.';
+  'All links to this upstream will be closed. Warren will also delete the queues on the upstream broker that buffer messages for federated exchanges. If a link is currently disconnected, Warren cannot delete its queue, so that queue remains on the upstream broker and keeps growing.';
 const upstreamColumns: readonly Column<Parameter>[] = [
   { title: 'Upstream', kind: 'name', cell: ({ vhost, name }) => html`${visibleName(name)}<small>${vhost}</small>` },
   {

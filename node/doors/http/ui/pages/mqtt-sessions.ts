@@ -43,7 +43,7 @@ export function MqttSessionsPage({ route }: { route: Route }) {
   const name = route.query.get('name') ?? '';
   const address = linkTo(list, route.query.get('vhost') ?? '/', name);
   const lookUp =
-    name !== '' && html`<a class="btn" href=${address}>Look up this client ID, including clean sessions</a>`;
+    name !== '' && html`<a class="btn" href=${address}>Look up this client ID (also finds clean sessions)</a>`;
   return html`<${PagedList} route=${route} list=${list} title="MQTT sessions" filter="Filter by client ID" columns=${columns}
     keyOf=${({ vhost, name }: MqttSession) => `${vhost}\n${name}`} buttons=${lookUp}
     empty="No persistent sessions. To find a client with a clean session, enter its full client ID." />`;

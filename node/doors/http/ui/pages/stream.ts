@@ -179,7 +179,7 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
 
 function Deletion({ path, stream: { name, messages, topic = name } }: { path: string; stream: Queue }) {
   const shown = visibleName(name);
-  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all consumers of the stream will stop.${topic === name ? '' : ` Kafka clients will no longer see the partitions of topic ${visibleName(topic)} that are numbered higher than this partition.`}`;
+  const text = `${typeof messages === 'number' ? counted(messages, 'record') : 'All records'} will be permanently deleted, and all consumers of the stream will stop.${topic === name ? '' : ` This stream is a partition of topic ${visibleName(topic)}. Kafka clients will also stop seeing all partitions with a higher number.`}`;
   const run = async () => {
     await remove(path);
     go(linkTo('topics'));

@@ -75,6 +75,6 @@ export function TopicReaders({ topic }: { topic: ShownTopic }) {
   // By name, so that rows keep their places while lags change.
   const rows = readers.toSorted((a, b) => readerName(a).localeCompare(readerName(b)));
   return html`<div class="panel"><h2>Readers</h2>
-    <${Table} label="Readers" columns=${columns} rows=${rows} keyOf=${readerKey} empty="No consumer groups, named readers or consumers. Clients that read in other ways are not listed, but count toward the read rate." />
+    <${Table} label="Readers" columns=${columns} rows=${rows} keyOf=${readerKey} empty="No consumer groups, consumers or named readers (AMQP consumers with a stored offset). Other clients that read this topic are not listed here, but count toward the read rate." />
     ${!topic.readers_complete && html`<p class="pad muted">A node is not responding, so this list may be incomplete.</p>`}</div>`;
 }

@@ -62,7 +62,7 @@ export function TransactionsPage({ route: { query } }: { route: Route }) {
 function abort({ vhost, id, number }: Transaction): void {
   ask({
     title: `Abort the transaction of producer ${visibleName(id)}?`,
-    text: 'The records and offsets in this transaction will be discarded, and the producer will receive an error. Some producers, such as Flink, commit an open transaction after a restart instead of sending its records again. If you abort the transaction of this kind of producer, its records are lost.',
+    text: 'The records and offsets in this transaction will be discarded, and the producer will receive an error. Some producers, such as Flink, do not send the records again after a restart, because they expect to commit the open transaction. With such a producer, aborting loses the records.',
     button: 'Abort transaction',
     isDanger: true,
     run: async () => {
