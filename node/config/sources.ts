@@ -299,7 +299,7 @@ class Reader {
     const { value, surprise } = readWritten(key, text, line > 0);
     if (key === 'default.password' && isTemplate(value)) {
       this.problems.push(
-        `${key} (${source}): the value is an unexpanded variable reference. Set it to the actual password`,
+        `${key} (${source}): the value is an unexpanded variable reference, such as $(NAME). Set it to the actual password`,
       );
       return;
     }

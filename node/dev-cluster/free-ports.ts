@@ -42,7 +42,7 @@ export async function reserveFreePorts(
   }
   return {
     ok: false,
-    error: `--port 0: no free set of ports found from ${first} to ${last}; stop other clusters, or choose a port with --port PORT`,
+    error: `--port 0: could not find enough free ports for the cluster (tried --port ${first} to ${last}); stop other clusters, or choose a port with --port PORT`,
   };
 }
 

@@ -32,7 +32,7 @@ export interface KeyTarget {
   print(line: string): void;
 }
 
-export const keysHelp = 'keys: k kill the leader  p partition it  r heal  q quit';
+export const keysHelp = 'keys: k kill the leader  p cut the leader off  r reconnect it  q quit';
 
 /** What a terminal in raw mode sends for Ctrl-C. */
 const ctrlC = '\u0003';

@@ -32,10 +32,14 @@ Runs a complete cluster on this machine until you press Ctrl-C. Nodes that crash
   --nodes 1|3|5  the number of nodes; default: 3
   --data DIR     the data directory; default: ./data
   --ephemeral    stores the data in a temporary directory that is deleted on exit
-  --port PORT    the AMQP port of the first node; default: 5672. Node i uses PORT+i-1 for AMQP, PORT+${httpPortOffset}+i-1 for HTTP
-                 and PORT+${peerPortOffset}+i-1 for traffic between nodes. The first node uses 1883 for MQTT, 61613 for STOMP
-                 and 6379 for Redis; if PORT is not 5672, it uses PORT+16000, PORT+13000 and PORT+7000, respectively.
-                 Other default ports, such as 9092 for Kafka, are shifted by PORT-5672.
+  --port PORT    the AMQP port of the first node; default: 5672. The first node also uses these ports:
+                   HTTP            PORT+${httpPortOffset}
+                   between nodes   PORT+${peerPortOffset}
+                   MQTT            1883 by default, or PORT+16000 if you change PORT
+                   STOMP           61613 by default, or PORT+13000 if you change PORT
+                   Redis           6379 by default, or PORT+7000 if you change PORT
+                 Other ports move by the same amount as PORT: with --port 5772, Kafka uses 9192 instead of 9092.
+                 For AMQP, HTTP and traffic between nodes, the second node adds 1 to the port, the third 2, and so on.
                  --port 0 picks free ports, and prefers the ports last used with this data directory.
   --json         prints the addresses as one line of JSON when the cluster is ready; other output goes to standard error
 

@@ -84,7 +84,7 @@ function recordNewPort(
     const way =
       former === null
         ? 'use the same --port as when the nodes last ran'
-        : `free the ports of --port ${former}, which the nodes used before, by stopping any program that now uses those ports`;
+        : `the nodes last ran with --port ${former}: stop any program that now uses their ports`;
     return `--port 0: the nodes in ${dataFolder} have run with node.processes above 1, so they cannot change their ports; ${way}`;
   }
   try {

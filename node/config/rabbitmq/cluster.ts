@@ -18,9 +18,9 @@ import {
 } from './rule.ts';
 
 const replicated = 'every durable queue is replicated and survives the loss of a minority of nodes';
-const ownRaft = 'Warren has its own storage and replication, which its disk and replication settings configure';
+const ownRaft = 'Warren has its own storage and replication. Configure them with the disk and replication settings';
 const inMemory = 'Warren stores messages on disk and limits each memory buffer separately';
-const ofVhosts = 'Warren supports these limits only per virtual host (vhost-limits in the management API)';
+const ofVhosts = 'Warren has no such cluster-wide limit. See vhost-limits in the management API for per-vhost limits';
 const noTags = 'Warren does not support node or cluster tags';
 
 const ownList = 'Set cluster.nodes (such as 1=n1@host1:25672,…), node.name and cluster.secret';
@@ -87,12 +87,12 @@ export const clusterRules: Rules = {
   queue_leader_locator: unused('Warren spreads queue leaders across the nodes automatically'),
   'quorum_queue.property_equivalence.relaxed_checks_on_redeclaration': only(
     ['false'],
-    'Warren rejects a declaration whose queue type differs from that of the existing queue. Create each queue with the type that its clients declare; classic queues are replicated too',
+    'Warren rejects a declaration whose queue type differs from that of the existing queue. If clients declare a queue as classic, create it as classic: Warren replicates classic queues too',
   ),
   default_queue_type: (value) =>
     value === 'classic' || value === 'quorum'
       ? { sets: [['default.queue.type', value]] }
-      : { error: 'must be classic or quorum. For another type, set default_queue_type on the virtual host' },
+      : { error: 'must be classic or quorum. To use another default, set default_queue_type on the virtual host' },
   'queue_types.': unused(replicated),
   'exchange_types.': unused('all exchange types are always enabled'),
   'deprecated_features.': unused('Warren has no deprecated features'),
@@ -102,7 +102,7 @@ export const clusterRules: Rules = {
   'channel_interceptor.': unused('Warren does not support plugins'),
   vhost_restart_strategy: unused('virtual hosts do not fail or restart individually in Warren'),
   'runtime_parameters.': unused('http.value.bytes.max limits the size of each runtime parameter'),
-  prevent_startup_if_node_was_reset: unused('the cluster never allows a node that has lost its data to rejoin'),
+  prevent_startup_if_node_was_reset: unused('Warren always prevents a node that has lost its data from rejoining'),
 
   max_message_size: size('amqp.message.bytes.max'),
   // RabbitMQ's users write a year or more to turn the timeout off.

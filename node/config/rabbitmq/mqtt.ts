@@ -41,7 +41,7 @@ export const mqttRules: Rules = {
   'mqtt.ssl_cert_login_san_index': () => same,
   'mqtt.disconnect_on_unauthorized': only(
     ['true'],
-    'MQTT 3.1.1 cannot reject a publish, so Warren closes the connection. MQTT 5 clients get a reason code and stay connected',
+    'Warren always disconnects an MQTT 3.1.1 client that publishes without permission, because MQTT 3.1.1 has no way to report the error. MQTT 5 clients get a reason code and stay connected',
   ),
   'mqtt.max_session_expiry_interval_seconds': (value) => {
     const seconds = value === 'infinity' ? '0' : value === '0' ? '1' : value;
@@ -62,7 +62,7 @@ export const mqttRules: Rules = {
   ),
   'mqtt.sparkplug': only(
     ['false'],
-    'Warren always preserves the dot in spBv1.0 for MQTT clients. AMQP clients must use routing keys that begin with spBv1/0 instead of spBv1___0',
+    'MQTT clients can use Sparkplug topics (spBv1.0) in Warren without this key. The AMQP routing keys of these topics begin with spBv1/0, so change any AMQP clients that use spBv1___0',
   ),
   'mqtt.message_interceptors.': interceptor,
   'mqtt.retained_message_store': (value, others, rest) =>

@@ -11,7 +11,7 @@ const backends: Readonly<Record<string, string>> = {
   rabbit_auth_backend_oauth2: 'oauth2',
 };
 const wayOut =
-  'must be internal or oauth2: Warren stores users and permissions in the cluster. Import them with definitions.file';
+  'must be internal or oauth2: Warren stores users and permissions in the cluster. Import your users and permissions with definitions.file';
 
 const backend: Rule = (value, _, rest) => {
   const name = Object.hasOwn(backends, value) ? backends[value]! : null;
@@ -25,7 +25,7 @@ const httpBackend: Rule = (value, others) => {
   const isSame = (ofAll.length === 0 ? ['internal'] : ofAll).includes(backends[value]);
   return isSame
     ? same
-    : { error: 'must be one of the backends in auth_backends, because all protocols share the same users' };
+    : { error: 'must also be listed in auth_backends, because HTTP and all other protocols share the same users' };
 };
 
 /** `scope_aliases.NAME = SCOPES`, or `scope_aliases.1.alias = NAME` with `scope_aliases.1.scope = SCOPES`. */

@@ -18,7 +18,7 @@ const clientsMust =
       ? same
       : {
           error:
-            'cannot be set for WebSocket alone. To require client certificates for all protocols, set tls.clients = required and put the CA certificates in tls.ca.file',
+            'client certificates cannot be required for WebSocket alone. To require them for all protocols, set tls.clients = required and put the CA certificates in tls.ca.file',
         };
   };
 

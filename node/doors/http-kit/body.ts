@@ -169,7 +169,7 @@ async function checkBounds(bytes: Buffer, what: string, bounds: JsonBounds, turn
   if (step.value === 'valuesMax')
     throw new BrokerError(
       'content-too-large',
-      `${what} has more than ${bounds.valuesMax} JSON values, counting each object or list as four values (http.body.values.max): split it into smaller requests`,
+      `${what} has more than ${bounds.valuesMax} JSON values (http.body.values.max): split it into smaller requests. Each object or list counts as four values`,
     );
 }
 

@@ -29,7 +29,7 @@ const SettleMode = { unsettled: 0, settled: 1, mixed: 2 } as const;
 
 export const tooManyLinks = ({ linksMax }: { readonly linksMax: number }): Fault =>
   limitExceeded(
-    `the connection has reached its limit of ${linksMax} links (amqp.links.max). A link with a large attach frame or selector counts as several links, one for each KiB`,
+    `the connection has reached its limit of ${linksMax} links (amqp.links.max). If the attach frame or selector of a link is larger than 1 KiB, each KiB counts as one link`,
   );
 
 export interface Role {

@@ -44,7 +44,9 @@ export class Management implements Sink, Role {
 
   attach(link: Link, attach: Fields): void {
     if ((link.isOutgoing ? this.#outgoing : this.#incoming) !== null)
-      throw invalidField(`the link pair '${link.name}' already has a link in this direction`);
+      throw invalidField(
+        `a link named '${link.name}' is already attached in this direction: a pair has one sender and one receiver`,
+      );
     if (link.isOutgoing) this.#outgoing = new Outgoing(link);
     link.role = link.isOutgoing ? this : (this.#incoming = new Incoming(link, attach, this));
     link.accept(attach.value(link.isOutgoing ? Attach.source : Attach.target), paired);

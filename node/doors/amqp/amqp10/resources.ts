@@ -175,7 +175,9 @@ function fieldsIn({ body }: Call, what: string, names: readonly string[]): Field
   if (entries === undefined) throw invalidField(`the body must be a map with the fields of ${what}`);
   const unknown = entries.find(([key]) => !names.includes(textOf(key) ?? ''));
   if (unknown !== undefined)
-    throw invalidField(`${what} has no field '${textOf(unknown[0])}': the valid fields are ${names.join(', ')}`);
+    throw invalidField(
+      `${what} has an unknown field '${textOf(unknown[0])}': the valid fields are ${names.join(', ')}`,
+    );
   return new Fields(
     what,
     names.map((name) => entryOf(entries, name) ?? null),

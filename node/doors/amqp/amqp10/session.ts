@@ -107,7 +107,7 @@ export class Session implements LinkHost, ChannelEvents {
     } else
       throw new ProtocolError(
         'illegal-state',
-        `${fields.kind} is not expected on channel ${this.#channel}, which already has a session`,
+        `the ${fields.kind} frame is not expected on channel ${this.#channel}, which already has a session`,
       );
   }
 
@@ -131,7 +131,7 @@ export class Session implements LinkHost, ChannelEvents {
       const transaction = transactionIn(fields);
       if (transaction !== null)
         this.transactions.doom(
-          'nothing was committed: a message was sent on a link that has been detached',
+          'nothing was committed: a message in the transaction was sent on a link that was already detached',
           transaction,
         );
       return;

@@ -44,7 +44,9 @@ function queueOf(
   const name = isShared ? linkName.split('|', 1)[0]! : linkName;
   const queue = `jms-${isDurable ? 'durable' : 'shared'}.${client}.${name}`;
   if (!isGlobal && client === '')
-    throw invalidField("a durable or shared subscription requires a container-id or the 'global' capability");
+    throw invalidField(
+      "a durable or shared subscription requires a container-id (the JMS client ID) or the 'global' capability",
+    );
   if (isShort(queue) && !/[\r\n]/.test(queue)) return queue;
   return `${cutText(withoutLineBreaks(queue), 200)}~${createHash('sha256').update(queue).digest('base64url')}`;
 }
@@ -101,7 +103,7 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const differs = () =>
     link.fail(
       inUse(
-        `the subscription in queue '${name}' has consumers with a different topic, selector or noLocal setting than this link requests`,
+        `the subscription in queue '${name}' has consumers, so this link cannot change its topic, selector or noLocal setting`,
       ),
     );
   // Of two clients that make the subscription at once, the first binding stays.
@@ -118,7 +120,7 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const resume = (bindings: readonly Binding[]) => {
     if (isSharedQueue(link, name) !== subscription.isShared)
       throw inUse(
-        `shared and unshared subscriptions cannot have the same name, and the existing subscription in queue '${name}' is ${subscription.isShared ? 'not ' : ''}shared: unsubscribe first, or choose another name`,
+        `a subscription with this name already exists in queue '${name}', and is ${subscription.isShared ? 'not ' : ''}shared. Shared and unshared subscriptions cannot have the same name: unsubscribe first, or choose another name`,
       );
     const own = bindings.filter(isMarked);
     if (own.length === 0 || own.some((one) => isSame(one, binding))) return bind();
@@ -158,7 +160,8 @@ export function findSubscription(
     backend.checkQueue(
       name,
       link.step(({ consumers }) => {
-        if (consumers > 0) throw inUse(`cannot unsubscribe or resume: queue '${name}' has consumers; close them first`);
+        if (consumers > 0)
+          throw inUse(`cannot remove or resume the subscription: its queue '${name}' has consumers; close them first`);
         next(name, subscription);
       }),
     );

@@ -98,7 +98,7 @@ export class Transactions implements Participant {
     const { transactionValuesMax: max } = connection.options;
     if (connection.transactedValues + values > max)
       throw limitExceeded(
-        `the message properties and annotations in the connection's open transactions would exceed the limit of ${max} keys and values (amqp.transaction.values.max): commit more often`,
+        `the messages in the connection's open transactions have too many properties and annotations. The limit is ${max} keys and values in total (amqp.transaction.values.max): commit more often`,
       );
     transaction.publishes.push(held);
     transaction.bytes += bytes;
@@ -117,7 +117,7 @@ export class Transactions implements Participant {
     while (known < Math.min(count, repeatedMax) && own?.has(from + known)) known++;
     if (known < count)
       this.doom(
-        'nothing was committed: the transaction settles a delivery that had already been settled or requeued',
+        'nothing was committed: the transaction tried to settle a delivery that had already been settled or requeued',
         id,
       );
   }
@@ -139,7 +139,7 @@ export class Transactions implements Participant {
   close(): void {
     for (const transaction of this.joined) {
       const own = transaction.outcomes.get(this)!;
-      transaction.problem ??= 'nothing was committed: the transaction settles deliveries from a session that has ended';
+      transaction.problem ??= 'nothing was committed: a session with deliveries in the transaction has ended';
       transaction.outcomes.delete(this);
       returnDeliveries(this, own);
     }
@@ -147,7 +147,7 @@ export class Transactions implements Participant {
   }
 
   #request(link: Link, message: ReceivedMessage, { id, isSettled }: Arrival): void {
-    if (isSettled) throw invalidField('a transfer to the coordinator must not be settled');
+    if (isSettled) throw invalidField('a transfer to the transaction coordinator must be sent unsettled');
     const request = readComposite(message.value(), 'the body of a message to the coordinator');
     const answer = (outcome: Value) => this.#host.settle(id, id, outcome);
     if (request.kind === 'declare') return answer(this.#declare(link, request));
@@ -217,5 +217,5 @@ function returnDeliveries({ backend }: Participant, { settlements, answers }: Se
 const inDoubt = (): Fault =>
   new BrokerError(
     'unavailable',
-    'the transaction may have been committed fully, partly or not at all: a queue is full or has no quorum',
+    'a queue is full or has no quorum, so the transaction may have been committed fully, partly or not at all',
   );

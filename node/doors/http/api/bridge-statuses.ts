@@ -124,7 +124,7 @@ function findStanding(
   const fault = silence === undefined ? 'has not started it yet' : `is not responding (${silence})`;
   const reason =
     leader === 0
-      ? 'cannot run until a leader is elected for its local queue'
+      ? 'cannot run yet, because the queue that it uses in this cluster has no leader'
       : `node ${nameOf(leader)} should be running it, but ${fault}`;
   return { state: 'unknown', reason, hint };
 }

@@ -174,12 +174,12 @@ export class BridgeStore {
     const user = named === undefined ? self : named;
     if (user === undefined)
       throw badRequest(
-        `${what}.user is missing, and '${author.user}' is not a user stored in the cluster: an administrator must set this field to the user that the ${component} runs as`,
+        `${what}.user is missing, and '${author.user}' is not a user stored in the cluster, so the ${component} cannot run as that user. An administrator must set this field to an existing user`,
       );
     if (user !== self && !isAdministrator)
       throw new BrokerError(
         'not-authorised',
-        `${what}.user: only an administrator can specify another user; omit this field`,
+        `${what}.user: only an administrator can make the ${component} run as another user; omit this field`,
       );
     const stored = this.open(this.find(bridge));
     const isForeign = stored !== null && !isAdministrator && stored.userUid !== author.uid;
@@ -190,7 +190,7 @@ export class BridgeStore {
     const fixed = stored === null ? undefined : kind.fixedField?.(bridge, stored.definition, definition);
     if (fixed === undefined) return definition;
     throw badRequest(
-      `${what}.${fixed} cannot be changed, because the queue on the remote broker keeps its original arguments. Add a new ${component} with a different name, then delete the old ${component}. Messages are duplicated while both are running`,
+      `${what}.${fixed} cannot be changed, because the ${component} has already declared a queue on the remote broker, and that queue keeps its original arguments. Add a new ${component} with a different name, then delete the old ${component}. Messages are duplicated while both are running`,
     );
   }
 

@@ -48,7 +48,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups',
       listing(
-        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named readers (AMQP stream consumers with stored offsets) with their members, topics and lag. The list includes up to 10,000 groups from each broker process, or fewer if the response from the process would exceed `question.answer.bytes.max`. The groups with the lowest lag are omitted first.',
+        'Lists [Kafka consumer groups](../protocols/kafka.md#consumer-groups) and named readers (AMQP stream consumers with stored offsets) with their members, topics and lag. A very long list can be incomplete: each broker process reports at most 10,000 groups and at most `question.answer.bytes.max` bytes. The groups with the lowest lag are omitted first.',
         ListedGroup,
       ),
       (request) => listed(request, () => true),

@@ -31,7 +31,7 @@ const ageMax = 3600;
 const ageField = (of: string) =>
   f.unchecked({
     type: 'number',
-    description: `The number of seconds of history for which the response includes samples of ${of}.`,
+    description: `Includes past samples of ${of}, going back this many seconds.`,
   });
 const incrementField = f.unchecked({ type: 'number', description: 'The interval between samples, in seconds.' });
 export const rangeQuery = {

@@ -186,11 +186,11 @@ async function replay(
   };
   const outcomes = await context.admin.as(request, vhost, (client) => client.moveChosen(name, ids, targetOf));
   const reasons = {
-    'not ready': 'a consumer has the message, or it is no longer in the queue',
+    'not ready': 'a consumer has the message (it is unacked), or the message is no longer in the queue',
     'no target':
       'the message has no source queue to be sent back to, because it was not dead-lettered from another queue or the source queue was deleted: specify a destination queue',
     'not taken':
-      'the message could not be removed from the queue. It may be unacked, another message in its ordered group (same x-group-id) may be unacked, or too many delayed messages may be ahead of it',
+      'the message could not be removed from the queue. Possible causes: the message is unacked; another message with the same x-group-id is unacked; or too many delayed messages are ahead of it',
   };
   return ok({
     moved: ids.filter((id) => outcomes.get(id) === 'moved').map(idText),

@@ -87,7 +87,7 @@ export function mqttSessionRoutes(context: Context): Route[] {
       },
       async (request, { vhost, client }) => {
         const queue = queueOf(vhost, client);
-        const hint = 'To end a clean session, close its connection';
+        const hint = 'If the client uses a clean session, close its connection instead';
         if (queue === undefined)
           throw new BrokerError('not-found', `no persistent MQTT session '${client}' in vhost '${vhost}'. ${hint}`);
         await admin.as(request, vhost, (user) =>

@@ -21,10 +21,10 @@ export function readPlace(text: string, what: string, words: string): Place {
 export function timeHint(offset: number): string | null {
   const time = epochOf(offset);
   if (time !== null)
-    return `If you meant the time ${new Date(time).toISOString()}, write it as shown, or as the Unix timestamp @${offset}`;
+    return `If you meant the time ${new Date(time).toISOString()}, write it in this ISO 8601 format, or write @${offset} (@ marks a Unix timestamp)`;
   const day = /^(20\d\d)(\d\d)(\d\d)$/.exec(`${offset}`)?.slice(1).join('-');
   return day !== undefined && typeof readTime(day, 0) === 'number'
-    ? `If you meant the date ${day}, write it in that form`
+    ? `If you meant the date ${day}, write it with hyphens`
     : null;
 }
 

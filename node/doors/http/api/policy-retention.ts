@@ -70,7 +70,7 @@ export async function fallbackProblem(
       topics.find(vhost, name)?.id === id
         ? `First set the retention that you want on topic '${name}' in vhost '${vhost}' (warren topics change)`
         : `First create a separate policy for the stream in vhost '${vhost}' (warren policies set)`;
-    return `stream '${stream.name}' would fall back from policy '${before.name}' to ${limit}. This retention limit is lower than the limit in the policy, so records could be deleted. ${advice}`;
+    return `stream '${stream.name}' would fall back from policy '${before.name}' to ${limit}. The stream would then keep less data than it does under the policy, so records could be deleted. ${advice}`;
   }
   return null;
 }

@@ -59,7 +59,7 @@ export function parameterProblem(component: string): string | null {
   if (/^(shovel.|federation)/.test(component))
     return `Warren has no component ${component}: use shovel, ${upstreamComponent} or ${upstreamSetComponent}`;
   const path = ownRoutes.get(component);
-  return path === undefined ? null : `${component} is not a parameter in Warren: use /api/${path}`;
+  return path === undefined ? null : `${component} cannot be set as a parameter in Warren: use /api/${path}`;
 }
 
 export const describePolicy = ({ vhost, name, pattern, applyTo, definition, priority }: PolicyRecord): Policy => ({

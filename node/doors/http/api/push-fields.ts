@@ -109,12 +109,12 @@ function topicProblem(definition: PushDefinition): string | null {
     const field = (['attributes', 'pending'] as const).find((one) => definition[one] !== undefined);
     return field === undefined && format !== 'sns'
       ? null
-      : `${field ?? 'format sns'} requires an SNS topic: set topic, or remove this field`;
+      : `${field ?? "format 'sns'"} requires an SNS topic: set topic, or remove this field`;
   }
   if (!isBridgeQueue(queue))
     return 'queue: remove this field, because Warren creates the queue automatically for a push that delivers from an SNS topic';
   if (format !== 'sns')
-    return 'format must be sns for an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
+    return 'format must be sns when the push delivers from an SNS topic: to use another format, subscribe a queue to the topic and push from that queue';
   if (definition.offset !== undefined) return 'offset applies only to streams, not to SNS topics: remove it';
   const parsed = parseJson(attributes);
   if (!isObject(parsed) || Object.values(parsed).some((one) => typeof one !== 'string'))

@@ -88,7 +88,7 @@ function topicMisfit(
   );
   return queues.length + awaited.length < queuesMax
     ? null
-    : `topic: the push needs its own queue, but the vhost has reached its queue limit of ${queuesMax}; raise max-queues`;
+    : `topic: Warren must create a queue for a push that delivers from an SNS topic, but the vhost has reached its queue limit of ${queuesMax}; raise max-queues`;
 }
 
 function queueMisfit(
@@ -103,7 +103,7 @@ function queueMisfit(
   const problem = sourceMisfit(metadata, vhost, definition);
   if (problem !== null) return problem;
   if (deadLetters !== undefined && !rights.has('write', 'exchange', ''))
-    return `user: '${name}' needs write permission on 'amq.default' to publish to the dead-letter-queue`;
+    return `user: '${name}' needs write permission on 'amq.default' to publish to the dead-letter-queue through the default exchange`;
   const target = metadata.queue(vhost, deadLetters ?? '');
   if (target !== undefined && isStream(metadata, target.shard))
     return `dead-letter-queue: '${deadLetters}' is a stream; specify a queue`;
@@ -121,7 +121,7 @@ function sourceMisfit(metadata: MetadataView, vhost: string, definition: PushDef
   }
   if (isStream(metadata, queue.shard))
     return concurrency > 1
-      ? 'concurrency: a stream is pushed in order, one request at a time; remove this field'
+      ? 'concurrency: a stream must be delivered in order, so the push sends one request at a time; remove this field'
       : null;
   if (queue.exclusive !== null) return `queue: '${name}' is exclusive to a connection; choose another queue`;
   if ((metadata.effectiveArguments(queue.uid) ?? queue.arguments)['x-single-active-consumer'] === true)

@@ -42,7 +42,7 @@ export function restoreSecrets(value: Description, stored: PushDefinition | stri
     if (typeof stored === 'string') return refuse(stored);
     // Otherwise the author could have the secrets sent to any server.
     if (url !== stored.url && url !== withoutQuery(stored.url)) return refuse('the URL has changed');
-    return find(stored) ?? refuse('the saved push has no such secret to reuse');
+    return find(stored) ?? refuse('no such secret is stored for the existing push');
   };
   const hasHiddenPart = typeof url === 'string' && url.includes(hidden);
   return mapSecrets({ ...value, ...(hasHiddenPart && { url: restore(hidden, 'url', (other) => other.url) }) }, restore);

@@ -37,7 +37,7 @@ const getBody = f.object({
 const lookQuery = { ...extentFields(20), ...streamQuery };
 
 const onlyHelp =
-  'Filters the list by `growing`, `no-consumer`, `not-empty`, `unavailable`, `stream`, or `queue` (not a stream). Separate filters with commas to require all of them, as in `queue,unavailable`.';
+  'Filters the list by state or by type. The states are `growing`, `no-consumer` (has ready messages but no consumer), `not-empty` and `unavailable`. The types are `stream` and `queue` (not a stream). To filter by state and exclude streams, write `queue,STATE`, as in `queue,unavailable`.';
 const queueList = (about: string) => ({
   ...listing(about, Queue),
   query: { ...listQuery, only: f.optional(f.about(f.text, onlyHelp)) },

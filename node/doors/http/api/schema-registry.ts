@@ -80,7 +80,7 @@ export class SchemaRegistry {
       if (wanted.size > schemasMax || length > lengthMax)
         throw new BrokerError(
           'content-too-large',
-          `schema ${id} and its references exceed ${schemasMax} schemas or ${lengthMax} characters`,
+          `schema ${id} and the schemas that it refers to are too large: the limit is ${schemasMax} schemas and ${lengthMax} characters in total`,
         );
     }
     return { format: found[0]!.schemaType, texts: found.map(({ schema }) => schema) };

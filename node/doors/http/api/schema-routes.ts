@@ -11,7 +11,7 @@ import type { Context } from './context.ts';
 import type { SchemaRegistry } from './schema-registry.ts';
 
 const described = (kind: string) => ({
-  about: `Returns a [schema](../guides/schemas.md) by ID to a user who can read the ${kind}. Returns 204 if no schema registry is configured for the virtual host.`,
+  about: `Returns a [schema](../guides/schemas.md) by ID. Requires read permission on the ${kind}. Returns 204 if no schema registry is configured for the virtual host.`,
   answers: { 200: RecordSchema, ...whenDone },
 });
 
@@ -29,7 +29,7 @@ export function schemaRoutes({ admin }: Context, registry?: SchemaRegistry): Rou
     if (!registry.hasVhosts && !seesEveryVhost(metadata, principal))
       throw new BrokerError(
         'access-refused',
-        `user '${principal.user}' may not read the schema registry, because it can hold schemas of other virtual hosts: to allow access, add '${vhost}' to schema.registry.vhosts`,
+        `user '${principal.user}' may not read the schema registry, because the registry may also contain schemas of other virtual hosts: to allow access, add '${vhost}' to schema.registry.vhosts`,
       );
     return ok(await registry.fetchSchema(Number(id)));
   };

@@ -12,7 +12,7 @@ import { checkSpelling, commonFields, count, flag, fromDigits, name } from './br
 import { localUri, readUris, userInUris } from './broker-uris.ts';
 import { givenProperties } from './properties.ts';
 
-const localUris = 'use amqp:///VHOST for a vhost in this cluster, or amqp:// for the vhost /';
+const localUris = 'use amqp:///VHOST for a vhost in this cluster, or amqp:// for the vhost named "/"';
 
 const limit = f.optional(f.lenient(fromDigits, f.anything));
 const table = f.optional(f.anyObject);
@@ -74,7 +74,7 @@ export function readShovelFields(value: Description, what: string, kept: ShovelD
   for (const field of bareMessageFields)
     if (field in given)
       throw badRequest(
-        `${what}.${field} is not supported, because AMQP 1.0 does not allow an intermediary to change a message. Remove this field, which RabbitMQ 4.2 and later ignore`,
+        `${what}.${field} is not supported, because AMQP 1.0 does not allow a shovel to change the messages that it forwards. Remove this field; RabbitMQ 4.2 and later ignore it`,
       );
   checkSpelling(given, fields, what);
   const read = f.check(schema, given, what);
@@ -146,7 +146,7 @@ function amqp10SourceProblem(definition: ShovelDefinition): string | null {
   const other = Object.keys(definition['src-consumer-args'] ?? {}).find((name) => name !== offsetArgument);
   return other === undefined
     ? null
-    : `src-consumer-args can only contain ${offsetArgument} with AMQP 1.0: remove the other arguments`;
+    : `src-consumer-args can only contain ${offsetArgument} when the source uses AMQP 1.0: remove the other arguments`;
 }
 
 function amqp10DestinationProblem(definition: ShovelDefinition): string | null {
@@ -155,7 +155,7 @@ function amqp10DestinationProblem(definition: ShovelDefinition): string | null {
   );
   if (field !== undefined) return `${field} cannot be used with AMQP 1.0: remove it, or use dest-protocol amqp091`;
   return definition['dest-unroutable'] === 'drop'
-    ? 'dest-unroutable cannot be drop, because AMQP 1.0 does not report whether the destination released (returned) a message as unroutable or for another reason: remove this field'
+    ? 'dest-unroutable cannot be drop with AMQP 1.0: remove this field. An AMQP 1.0 destination does not say why it releases (returns) a message, so the shovel cannot tell which messages are unroutable'
     : null;
 }
 
@@ -163,7 +163,7 @@ function endsProblem(definition: ShovelDefinition): string | null {
   if ((definition['src-queue'] ?? definition['src-exchange'] ?? definition['src-address']) === undefined)
     return 'src-queue is missing: specify a queue or stream, or set src-exchange';
   if ('src-exchange' in definition && definition['src-queue-args']?.['x-queue-type'] === 'stream')
-    return "src-queue-args: a shovel's internal queue cannot be a stream; bind your own stream to the source exchange, and set src-queue to that stream instead of setting src-exchange";
+    return "src-queue-args: with src-exchange, the shovel creates an internal queue, which cannot be a stream. To use a stream, declare it and bind it to the exchange. Then remove src-exchange, and set src-queue to the stream";
   for (const side of ['src', 'dest'] as const) {
     const [queue, exchange] = [definition[`${side}-queue`], definition[`${side}-exchange`]];
     if (queue !== undefined && exchange !== undefined)
@@ -206,7 +206,7 @@ export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBro
 }
 
 const undetectableLoop = (side: 'src' | 'dest', what: string): string =>
-  `${side}-address refers to ${what}. This is not allowed when both the source and the destination are in this cluster, because Warren could not detect a loop: use ${side}-protocol amqp091 with ${side}-exchange`;
+  `${side}-address refers to ${what}. The source and the destination are both in this cluster, so messages might loop, and Warren could not detect a loop through such an address. Set ${side}-protocol to amqp091, and use ${side}-exchange instead`;
 
 const loopAdvice =
   'leads back to the source, so messages would loop forever: choose another destination, or set src-delete-after';

@@ -162,14 +162,14 @@ function queueMisfit(metadata: MetadataView, field: string, end: QueueEnd, isOwn
   const typed = (table: Arguments | null) =>
     JSON.parse(JSON.stringify({ 'x-queue-type': queue?.arguments['x-queue-type'] ?? 'classic', ...table }));
   if (isOwn && queue !== undefined && !isDeepStrictEqual(typed(queue.arguments), typed(end.arguments)))
-    return `${field}-args: the shovel's queue has the arguments ${JSON.stringify(argumentsAsJson(queue.arguments))}, which cannot be changed; use the same arguments, or delete the shovel and add it again`;
+    return `${field}-args: the shovel has already created its internal queue with the arguments ${JSON.stringify(argumentsAsJson(queue.arguments))}, which cannot be changed; use the same arguments, or delete the shovel and add it again`;
   if (queue !== undefined)
     return queue.exclusive === null ? null : `${field}: '${name}' is exclusive to a connection; choose another queue`;
   if (metadata.topics.inPartitions(vhost, name) !== undefined)
     return `${field}: '${name}' is a partitioned topic; specify the stream of one partition, such as '${name}-0'`;
   const isReserved = !isOwn && name.startsWith('amq.');
   return isReserved
-    ? `${field}: there is no queue '${name}', and the prefix amq. is reserved; choose another name`
+    ? `${field}: there is no queue '${name}', and the shovel cannot create it, because the prefix amq. is reserved; choose another name`
     : null;
 }
 
