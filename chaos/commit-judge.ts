@@ -45,7 +45,7 @@ export class CommitJudge {
           report(
             'torn',
             name,
-            `was committed, but the message ${id} that it acknowledged was also delivered to ${acknowledgedBy.get(id) ?? 'the client that drained the queues'}`,
+            `acknowledged message ${id} and was committed, but that message was also delivered to ${acknowledgedBy.get(id) ?? 'the client that drained the queues'}`,
           );
         acknowledgedBy.set(id, name);
       }

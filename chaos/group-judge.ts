@@ -50,7 +50,7 @@ export class GroupJudge {
       this.#report(
         'lost',
         place,
-        `was resumed by ${member} at offset ${offset}, although no member had received offset ${seen}`,
+        `was resumed by ${member} at offset ${offset}, which skips offset ${seen}: no member had received that record`,
       );
     this.#seen[partition] = Math.max(seen, offset + 1);
   }

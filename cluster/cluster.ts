@@ -842,10 +842,10 @@ function countRecords(group: string, machine: Totalled): ClusterMeasures['stream
 }
 
 const oneCopyLeft = (name: string): string =>
-  `every message would have a single copy, so a single disk failure would lose messages. First add another node (warren cluster join) or replace ${name} (warren cluster replace ${name}). To remove the node anyway, run: warren cluster leave ${name} --force`;
+  `without ${name}, every message would have a single copy, so a single disk failure would lose messages. First add another node (warren cluster join) or replace ${name} (warren cluster replace ${name}). To remove the node anyway, run: warren cluster leave ${name} --force`;
 
 const oneReplica =
-  'every message would have a single copy: a single disk failure would lose messages, and every restart would make queues unavailable. To proceed anyway, run: warren cluster replication 1 --force';
+  'with a replication factor of 1, every message would have a single copy. A single disk failure would lose messages, and every restart would make queues unavailable. To proceed anyway, run: warren cluster replication 1 --force';
 
 /** The result of `leave` if no quorum confirmed the change in time. */
 export const unknownFate =

@@ -160,7 +160,7 @@ function reproduction(report: ChaosReport): string {
     `<dl class="facts">${facts.map(([name, value]) => `<dt>${name}</dt><dd>${value}</dd>`).join('')}</dl>`,
     '<h3>How the run was checked</h3>',
     '<p>Clients recorded every publish, confirm, delivery and acknowledgement. After the last fault, every queue was drained through every',
-    'node. Every confirmed message must be delivered unchanged, in order, and only once unless it is flagged as redelivered. A settled',
+    'node. Every confirmed message must be delivered unchanged and in order. Any repeated delivery must be flagged as redelivered. A settled',
     'message must not be delivered again, and all nodes must report the same remaining messages. If a publish got no response, the broker',
     'may either store or drop the message.</p>',
     '</section>',

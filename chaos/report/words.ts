@@ -98,7 +98,7 @@ export const violationWords: Readonly<Record<Violation['kind'], string>> = {
   early: 'A message was delivered before its scheduled delivery time.',
   order: 'Messages left their queue in a different order than they entered it.',
   unroutable:
-    'A message was returned as unroutable, although its destination queue existed or a consumer received the message.',
+    'A message was returned as unroutable by mistake: either its destination queue existed, or a consumer received it.',
   unreturned: 'A mandatory message matched no queue, but was confirmed without being returned.',
   'late return': 'A message was returned after it had been confirmed.',
   existence: 'The broker reported an existing queue as missing, or a missing queue as existing.',

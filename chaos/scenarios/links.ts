@@ -77,7 +77,7 @@ const partitions: readonly Scenario[] = [
   }),
   partition(
     'partition-ring',
-    'each node can reach only some of the other nodes, and no two nodes reach the same set of nodes',
+    'the nodes form a ring in which each node can reach only its neighbors (with three nodes, only the next node)',
     ring,
   ),
   partition('partition-bridge', 'two groups of nodes are connected only through one node', (stage) => {

@@ -86,7 +86,7 @@ export class Copies {
     if (count > limits.backup.cutsMax)
       throw new BackupError(
         'unavailable',
-        `running backups would need ${count} point-in-time copies of Raft groups on this node, which exceeds backup.cuts.max: wait for other backups to finish, or raise the setting`,
+        `each backup needs a point-in-time copy of every Raft group that it reads. With this backup, the node would hold ${count} copies, which exceeds backup.cuts.max: wait for other backups to finish, or raise the setting`,
       );
     const kept: Kept = {
       backup,
@@ -135,7 +135,7 @@ export class Copies {
     const kept = this.#kept.get(cut);
     if (kept === undefined || kept.problem !== null) {
       const unknown =
-        'the node no longer has this backup: either the node has restarted, or the backup was idle for longer than backup.idle.seconds';
+        'the node has discarded the snapshot that this backup was reading: either the node has restarted, or the backup was idle for longer than backup.idle.seconds';
       throw new BackupError('ended', kept?.problem ?? unknown);
     }
     kept.usedAt = this.#context.clock.now();
@@ -181,7 +181,7 @@ export class Copies {
       )
         release(
           kept,
-          'the backup was stopped, because the disk is nearly full. A running backup prevents old files from being deleted: free some space or stop the publishers, and start a new backup',
+          'the backup was stopped, because the disk is nearly full. While a backup runs, the node cannot delete old data files to free space. Free some space or stop the publishers, and then start a new backup',
         );
     }
   }

@@ -48,7 +48,7 @@ export function findNodeKey(copies: readonly (Buffer | null)[], { key, oldKey }:
   if (sealed.length > 0 && given.length === 0)
     throw new EncryptionError(
       'locked',
-      'the stored messages are encrypted. Set encryption.key.file to the key file. To turn encryption off and decrypt the messages, set encryption.old.key.file instead',
+      'the stored messages are encrypted, but no key is configured. Set encryption.key.file to the key file. To turn encryption off and decrypt the messages, set encryption.old.key.file instead',
     );
   const fitting = given.flatMap((one) => sealed.filter(isBy(one)).map((copy) => ({ copy, one })));
   if (sealed.length > 0 && fitting.length === 0) throw new EncryptionError('locked', otherKeyText(sealed, given));

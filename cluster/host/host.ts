@@ -156,7 +156,7 @@ export class Host {
     this.#events.log(
       'warn',
       on
-        ? 'this node is isolated from all other nodes for a test or for rescue mode'
+        ? 'this node is isolated from all other nodes on purpose, either to simulate a network partition or because it is in rescue mode (cluster.rescue)'
         : 'no longer isolated from the other nodes',
       {},
     );

@@ -179,7 +179,8 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
 }
 
 /** Without a manifest, it is unknown what this node has acknowledged. */
-const remedy = 'Restore the whole data directory from a fully up-to-date copy, or replace this node with a new one';
+const remedy =
+  'Restore the whole data directory, but only from a copy that includes the last write of this node. If you have no such copy, replace this node with a new one';
 
 async function findManifest(disk: Disk): Promise<FoundManifest | null> {
   try {

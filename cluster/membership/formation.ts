@@ -274,8 +274,8 @@ class Forming {
     const what = this.#prepared === null ? 'is empty' : 'was prepared for another cluster';
     this.#refuse(
       `node ${nodeName}: its data directory ${what}, but node ${peer.name} belongs to an existing cluster (${clusterId}) ` +
-        `that ${nodeName} was part of. A node that lost its data must not rejoin under its old name, because its votes in leader elections could discard ` +
-        'confirmed messages. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
+        `that ${nodeName} was part of. A node that lost its data must not rejoin under its old name, because it could help elect a leader that lacks some ` +
+        'confirmed messages. Those messages would be lost. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
     );
   }
 

@@ -325,17 +325,17 @@ export class Door {
     const { isUp, leave, report } = this.#context;
     if (state !== 'leaving') {
       if (isUp(node))
-        return `${name} is still running with different data than the new, empty broker process of the same name. The new process can join only after the old process exits`;
+        return `a broker process named ${name} is still running with different data. This new process has the same name and an empty data directory, and can join only after the old process exits`;
       const problem = await leave(node);
       if (problem !== null)
-        return `the data of ${name} is lost, so this broker process must leave the cluster and rejoin. The process cannot leave yet: ${problem}`;
+        return `broker process ${name} has lost its data, so it must leave the cluster and rejoin. The process cannot leave yet: ${problem}`;
       report(
         'warn',
         "one of a node's broker processes has lost its data; the process will leave the cluster and rejoin empty",
         { node, name },
       );
     }
-    return `the data of ${name} is lost: this broker process will rejoin once its replicas have been rebuilt on other nodes`;
+    return `broker process ${name} has lost its data. The process will rejoin once the replicas that it held have been rebuilt on other nodes`;
   }
 
   #welcome(node: number): Answer {
@@ -351,7 +351,7 @@ export class Door {
 }
 
 const missingProtectionsText = (name: string, settings: readonly string[]): string =>
-  `the cluster protects its data and users with ${settings.join(' and ')}, which node ${name} lacks. ` +
+  `node ${name} lacks security settings that the cluster uses: ${settings.join(' and ')}. ` +
   `Configure ${name} like the other nodes, and start it again ("warren cluster join" prints the flags)`;
 
 /** The sentence for a refused `joinNode`. More nodes than earlier releases allow need a version that all nodes know. */

@@ -402,7 +402,7 @@ const readBigEndian = (view: DataView, at: number): number =>
 export function checkIdentity(bytes: Buffer, at: number, { first, sum }: BlockRow): void {
   const view = viewOf(bytes);
   if (readBigEndian(view, at) !== first || view.getUint32(at + 17) !== sum)
-    throw new SegmentError('a block is not at its indexed position');
+    throw new SegmentError('a block does not match its entry in the segment index');
 }
 
 /** Returns the end of the block at `at`. Throws if the block is damaged. */

@@ -196,7 +196,7 @@ class PeerTransport implements Transport {
     if (peer === undefined) return `node ${node} is not a known cluster member`;
     if (peer.address.name !== name) return `node ${node} is known as ${peer.address.name}, not ${name}`;
     if (incarnation < peer.incarnation)
-      return `node ${node} reports run number ${incarnation}, but had already reached ${peer.incarnation}: its data directory is an old copy, so a new node must replace it`;
+      return `node ${node} reports run number ${incarnation}, but had already reached ${peer.incarnation}. The run number increases at every start of a node, so its data directory is an old copy. Replace the node with a new one`;
     return this.#events.checkPeer(node, name, uuid, incarnation);
   }
 

@@ -55,7 +55,7 @@ export class KeySealer {
     if (!this.#isProtected)
       this.#log?.warn(
         { id },
-        'anyone who can read the data directory can read the secret of this access key: set cluster.secret, then create a new key',
+        'cluster.secret is not set, so anyone who can read the data directory can read the secret of this access key: set cluster.secret, then create a new key',
       );
     return { key: { id, sealed: this.seal(id, secret) }, secret };
   }

@@ -120,7 +120,9 @@ export async function readContents(store: ObjectStore, key: Buffer | null, manif
   if (manifest.key !== keyIdOf(key)) {
     // A writer of the store could put a plain backup in the place of an encrypted one.
     if (manifest.key === null)
-      throw new BackupProblem(`backup ${id} is not encrypted: omit --key-file if you trust this backup`);
+      throw new BackupProblem(
+        `backup ${id} is not encrypted, but you specified a key. If the backup should be encrypted, someone may have replaced it. Otherwise, omit --key-file`,
+      );
     throw new BackupProblem(
       `backup ${id} is encrypted${key === null ? '' : ' with a different key'}: specify its key file with --key-file`,
     );

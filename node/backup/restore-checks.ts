@@ -17,7 +17,7 @@ export interface CheckedJob extends StreamsJob {
 
 export const fullRestoreRuns = () =>
   new BackupProblem(
-    `a full restore into this cluster is unfinished. If you restore part of a backup now, the full restore would add the same messages again. Run the full restore again to finish it first. To abandon the full restore, ${givingUp}`,
+    `a full restore into this cluster is unfinished. You cannot restore part of a backup now, because the same messages could be restored twice. To finish the full restore, run its command again. To abandon the full restore, ${givingUp}`,
   );
 
 const notEmpty = (occupied: string) =>
@@ -64,7 +64,7 @@ export async function checkEmpty(
   const misnumbered = findMisnumbered(choice.early, here);
   if (misnumbered !== null)
     throw new BackupProblem(
-      `vhost '${misnumbered}' has an SQS account number that belongs to a different vhost in the backup, so SQS URLs would point to the wrong queues: delete the vhost first`,
+      `vhost '${misnumbered}' has an SQS account number in this cluster that does not match the backup. SQS queue URLs identify a vhost by this number, so they would point to the wrong queues after the restore: delete the vhost first`,
     );
   checkSettings(findDifferent(choice.early, here, false), 'delete it first');
   return null;
@@ -73,7 +73,7 @@ export async function checkEmpty(
 function checkSettings(different: string | null, way: string): void {
   if (different !== null)
     throw new BackupProblem(
-      `${different} already exists with settings that differ from the backup and could drop restored messages: ${way}`,
+      `${different} already exists with settings that differ from those in the backup: ${way}. With the existing settings, restored messages could be lost`,
     );
 }
 

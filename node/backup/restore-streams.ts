@@ -33,7 +33,7 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
   await inParallel(streams, stepsAtOnce, async (stream) => {
     if ((await stepAt(job, stream, look)).has_readers && stream.next > 0 && !job.isForced)
       throw new BackupProblem(
-        `${describe('stream', stream)} has readers, and their offsets cannot be restored while they are connected: stop the consumers of the stream, pause the shovels and HTTP pushes that read the stream, and run the command again`,
+        `${describe('stream', stream)} has readers. Warren cannot restore the offset of a connected reader. Stop the stream's consumers, and pause any shovels and HTTP pushes that read the stream. Then run the command again`,
       );
     const claimed = await target.step(nameOf(id, stream), { kind: 'claim', backup: job.backup, run: job.run });
     if (claimed.rival !== null) throw rivalRestore(stream, claimed.rival);
@@ -84,7 +84,7 @@ export async function checkGroups(
     const name = (await target.subscriptions(vhost, group)).find((topic) => topics.has(topic));
     if (name !== undefined)
       throw new BackupProblem(
-        `consumer group '${group}' is reading ${describe('topic', { vhost, name })} and could skip the restored records: stop its consumers, and run the command again. A crashed consumer stays in the group until its session times out (45 seconds for most clients)`,
+        `consumer group '${group}' is reading ${describe('topic', { vhost, name })}. Running consumers would not see the restored offsets, and could skip the restored records. Stop the group's consumers, and run the command again. A crashed consumer stays in the group until its session times out (45 seconds for most clients)`,
       );
   });
 }
@@ -112,9 +112,9 @@ async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], 
     const way =
       maxAge === null
         ? 'To keep the records, restore the topic with --max-age 30d or --max-age forever'
-        : 'Check that --max-age covers the oldest records of every partition, and that no policy sets a shorter max-age';
+        : 'Check that --max-age is longer than the age of the oldest record in the topic, and that no policy sets a shorter max-age';
     const topic = describe('topic', { vhost: stream.vhost, name: stream.topic });
-    const warning = `${topic} will remove records immediately, because they are older than its retention limit. ${way}`;
+    const warning = `${topic} will remove records as soon as it is restored, because some records in the backup are older than the topic's retention limit. ${way}`;
     if (!told.has(warning)) reporter.note(warning);
     told.add(warning);
   }

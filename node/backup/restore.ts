@@ -109,7 +109,7 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   const expiring = rowsOf(choice.early, 'queue').filter(expires).length;
   if (expiring > 0)
     job.reporter.note(
-      `restored queues with x-expires will be deleted with their messages unless clients use the queues soon. Queues affected: ${expiring}`,
+      `x-expires is set on ${expiring} of the restored queues. If no client uses one of these queues before it expires, the queue is deleted with its restored messages`,
     );
   return false;
 }
@@ -149,7 +149,7 @@ async function withKnownUsers(
   const lacking = rowsOf(choice.early, 'permission').filter(({ user }) => !granted.has(user));
   if (lacking.length > 0)
     reporter.note(
-      `these users had permissions in vhost '${vhost}', but this restore does not restore their permissions: ${lacking.map(({ user }) => user).join(', ')}`,
+      `the permissions for vhost '${vhost}' are not restored. These users have permissions for the vhost in the backup, but none in this cluster: ${lacking.map(({ user }) => user).join(', ')}`,
     );
   return {
     ...choice,
@@ -173,10 +173,10 @@ function inUidOrder(rows: readonly MetadataRow[], here: readonly MetadataRow[]):
 async function withoutOwnUser({ target, reporter }: RestoreJob, rows: readonly MetadataRow[]): Promise<MetadataRow[]> {
   const user = await target.user();
   if (rowsOf(rows, 'user').some(({ name }) => name === user))
-    reporter.note(`user '${user}' keeps its current password and tags in this cluster`);
+    reporter.note(`user '${user}' keeps its current password and tags, because the restore runs as this user`);
   else
     reporter.note(
-      `user '${user}' is not in the backup, but remains in this cluster: if you deleted the user in the old cluster, delete the user here too`,
+      `the restore runs as user '${user}', who is not in the backup. The user remains in this cluster. If you had deleted this user from the old cluster, delete the user here too`,
     );
   return rows.map((row) =>
     row.kind === 'user' && row.name === user ? { kind: 'user', name: user, accessKeys: row.accessKeys } : row,
@@ -246,7 +246,7 @@ async function fillQueue(job: RestoreJob, queue: SavedQueue): Promise<void> {
     );
   if (held < position && !queue.name.startsWith('amq.'))
     reporter.note(
-      `the backup has messages for ${describeQueue(queue)}. The queue already received ${position} of these messages in an earlier restore, and now has ${held}. Those ${position} messages are skipped. To restore them again, delete the queue first`,
+      `skipping messages from the backup: ${describeQueue(queue)} already received ${position} of these messages in an earlier restore, and now has ${held}. To restore the skipped messages again, delete the queue and repeat the restore`,
     );
   await loadMessages(job, nameOf(id, queue), queue.messages, position);
   await restorePublishers(job, queue);

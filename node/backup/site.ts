@@ -129,7 +129,7 @@ export async function inParallel<T>(
   if (failures.length > 0) throw failures[0];
 }
 
-export const givingUp = `delete the global parameter ${runningRestoreParameter} and the queues and streams that "warren status" reports as incomplete`;
+export const givingUp = `delete the global parameter ${runningRestoreParameter}, and delete every queue and stream that "warren status" reports as incomplete`;
 
 export const otherRun = ({ backup }: RunningRestore): string =>
   `the restore of another backup into this cluster is unfinished: continue it with --backup ${backup}. To abandon that restore, ${givingUp}`;

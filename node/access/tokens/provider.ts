@@ -137,7 +137,7 @@ export class Provider {
         this.version++;
       }
       const text = areKept
-        ? 'could not fetch the token signing keys: the cached keys remain valid for up to oauth.keys.kept.milliseconds'
+        ? 'could not fetch the token signing keys: the cached keys remain valid until they expire (the setting oauth.keys.kept.milliseconds controls when)'
         : 'could not fetch the token signing keys: only the keys in oauth.signing.keys are accepted until the identity provider responds';
       this.#log.warn({ reason: this.#problem, keys: this.#keys.length }, text);
     }
