@@ -67,7 +67,7 @@ export type RestoreSite = Shape<typeof RestoreSite>;
 export const RestoreState = v.object({
   state: about(
     v.picklist(['absent', 'free', 'taken', 'restoring', 'open']),
-    "The restore state. `taken` means that the queue or stream contains messages that are not from this backup. `open` applies only to a stream, and means that its restore has finished.",
+    'The restore state. `taken` means that the queue or stream contains messages that are not from this backup. `open` applies only to a stream, and means that its restore has finished.',
   ),
   position: about(
     integer,

@@ -70,7 +70,7 @@ export const Topic = v.object({
   ...optional({
     held_records: about(
       integer,
-      "For a topic with transactions, the number of offsets that `read_committed` consumers cannot read yet because a transaction is open. It is the end offset minus the last stable offset, summed over all partitions.",
+      'For a topic with transactions, the number of offsets that `read_committed` consumers cannot read yet because a transaction is open. It is the end offset minus the last stable offset, summed over all partitions.',
     ),
     readers: about(v.array(TopicReader), "The topic's consumers and consumer groups, slowest first."),
     readers_complete: about(flag, 'False if the list in `readers` may be incomplete because a node is not responding.'),

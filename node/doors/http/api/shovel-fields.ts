@@ -163,7 +163,7 @@ function endsProblem(definition: ShovelDefinition): string | null {
   if ((definition['src-queue'] ?? definition['src-exchange'] ?? definition['src-address']) === undefined)
     return 'src-queue is missing: specify a queue or stream, or set src-exchange';
   if ('src-exchange' in definition && definition['src-queue-args']?.['x-queue-type'] === 'stream')
-    return "src-queue-args: with src-exchange, the shovel creates an internal queue, which cannot be a stream. To use a stream, declare it and bind it to the exchange. Then remove src-exchange, and set src-queue to the stream";
+    return 'src-queue-args: with src-exchange, the shovel creates an internal queue, which cannot be a stream. To use a stream, declare it and bind it to the exchange. Then remove src-exchange, and set src-queue to the stream';
   for (const side of ['src', 'dest'] as const) {
     const [queue, exchange] = [definition[`${side}-queue`], definition[`${side}-exchange`]];
     if (queue !== undefined && exchange !== undefined)
