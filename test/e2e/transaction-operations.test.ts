@@ -46,7 +46,9 @@ test.each([1, 2] as const)(
     expect(await payloadsOf(`${topic}-1`)).toEqual([]);
     const readers = [`consume ${topic} --until-empty`, `get ${topic}-1 --offset first`, `find ${topic} plain`];
     for (const command of [...readers, `topics show ${topic}`, `streams show ${topic}-1`])
-      expect((await warren(command)).errors).toContain(`the open transaction of '${id}' began cannot be read`);
+      expect((await warren(command)).errors).toContain(
+        `producer '${id}' has an open transaction. Records written since the transaction began cannot be read`,
+      );
 
     expect(await warren(`transactions abort ${id}`)).toMatchObject({ code: 0, errors: '' });
     await expect.poll(() => payloadsOf(`${topic}-1`)).toEqual(['plain']);

@@ -85,7 +85,9 @@ it("the arguments of a shovel's own queue cannot change", async () => {
   await put({ 'x-max-length': 5, 'x-message-ttl': 500 });
   await expect.poll(() => ask('GET', 'shovels/vhost/typed/s')).toMatchObject({ status: 'running' });
   await put({ 'x-message-ttl': 500, 'x-max-length': 5 });
-  await expect(put({ 'x-max-length': 5 })).rejects.toThrow("value.src-queue-args: the shovel's queue has");
+  await expect(put({ 'x-max-length': 5 })).rejects.toThrow(
+    'value.src-queue-args: the shovel has already created its internal queue',
+  );
   await ask('DELETE', 'vhosts/typed');
 });
 

@@ -42,7 +42,7 @@ it('is the same after each start, and after a crash', async () => {
 
 describe('a missing or wrong key', () => {
   it.each([
-    ['none', {}, /are encrypted\. Set encryption\.key\.file to the key file/],
+    ['none', {}, /are encrypted, but no key is configured\. Set encryption\.key\.file to the key file/],
     ['another', { key: second }, /encrypted with key \w{16}, but the node is configured with \w{16}/],
     ['two others', { key: second, oldKey: third }, /the node is configured with \w{16} and \w{16}/],
   ])('is refused, and nothing changes: %s', async (_name, keys, text) => {

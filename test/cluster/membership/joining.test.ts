@@ -151,7 +151,7 @@ describe('A node that joins', () => {
     cluster.protections = ['encryption.key.file', 'audit.bytes.max'];
     await cluster.open(1);
     const reason = await cluster.refusal('n4', { protections: ['audit.bytes.max'] });
-    expect(reason).toContain('with encryption.key.file, which node n4 lacks');
+    expect(reason).toContain('node n4 lacks security settings that the cluster uses: encryption.key.file');
     expect([...cluster.bench.machine.members()]).toHaveLength(3);
     const asked = cluster.ask('n4', { protections: [...cluster.protections, 'auth.backends'] });
     await cluster.run(5_000, () => asked.outcome !== null);
@@ -298,7 +298,7 @@ describe('A node that joins', () => {
 
     cluster.down.add(4);
     await cluster.run(1_000);
-    expect(asked.joining.waitingFor()).toContain('the data of n1/2 is lost');
+    expect(asked.joining.waitingFor()).toContain('broker process n1/2 has lost its data');
     expect([stateOf(4), asked.outcome]).toEqual(['leaving', null]);
 
     cluster.bench.run({ kind: 'memberGone', node: 4 });

@@ -615,7 +615,7 @@ describe('transport: identity', () => {
     clock.advance(2_000);
     expect([a.news.at(-1), older.news, newer.news]).toEqual(['down 2', [], ['up 1.1']]);
     expect(older.refusals).toContain(
-      '127.0.0.1 rejected by the peer: node 2 reports run number 4, but had already reached 5: its data directory is an old copy, so a new node must replace it',
+      '127.0.0.1 rejected by the peer: node 2 reports run number 4, but had already reached 5. The run number increases at every start of a node, so its data directory is an old copy. Replace the node with a new one',
     );
     expect(a.transport.incarnationOf(2)).toBe(5);
   });
@@ -634,7 +634,7 @@ describe('transport: identity', () => {
     expect(a.transport.incarnationOf(2)).toBe(2);
     expect([b.news, b.transport.isUp(1)]).toEqual([['up 1.1', 'down 1'], false]);
     expect(b.refusals).toContain(
-      '127.0.0.1 rejected by the peer: node 2 reports run number 1, but had already reached 2: its data directory is an old copy, so a new node must replace it',
+      '127.0.0.1 rejected by the peer: node 2 reports run number 1, but had already reached 2. The run number increases at every start of a node, so its data directory is an old copy. Replace the node with a new one',
     );
   });
 

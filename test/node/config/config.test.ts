@@ -311,7 +311,7 @@ describe('an error names the key, the value, what is allowed, and the source', (
     ],
     [
       { flags: ['--cluster.nodes', three, '--node.name', 'n1'] },
-      'cluster.secret = "" (default): must be set to the same 16 or more characters on every node',
+      'cluster.secret = "" (default): must be set to 16 or more characters, the same on every node',
     ],
   ])('%o', (sources, message) => {
     expect(error(sources)).toContain(message);

@@ -115,7 +115,7 @@ it('tells when there is no node for a fault', async () => {
   expect(await line(/^k:/)).toBe('k: no node is a leader right now');
   expect(await line(/^p:/)).toBe('p: the cluster has only one node');
   terminal.write('?');
-  expect(await line(/^keys:/)).toBe('keys: k kill the leader  p partition it  r heal  q quit');
+  expect(await line(/^keys:/)).toBe('keys: k kill the leader  p cut the leader off  r reconnect it  q quit');
 });
 
 it.each([

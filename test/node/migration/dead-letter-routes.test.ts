@@ -66,7 +66,7 @@ describe('dead letters', () => {
     [{ exchanges: [{ ...dead, auto_delete: true }] }, 'it is auto-delete on Warren, unlike on the source broker'],
     [
       { exchanges: [exchange('dead')] },
-      "alternate-exchange is not set on Warren, but 'spare' on the source broker. Its policy on Warren is not set",
+      "alternate-exchange is not set on Warren, but 'spare' on the source broker. The exchange's policy on Warren is not set",
     ],
     [{ bindings: [] }, "its binding to 'next' does not exist on Warren"],
   ])('with %j here: %s', (changes, expected) => {

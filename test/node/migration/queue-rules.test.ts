@@ -91,7 +91,7 @@ describe('a queue is stricter here', () => {
   it('by the age of records, if it is a stream', () => {
     const [stream, aging] = [{ ...queue, type: 'stream' }, withPolicy({ 'max-age': '1s' })];
     expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe(
-      "max-age is '1s' on Warren, but not on the source broker",
+      "max-age is '1s' on Warren, but different or not set on the source broker",
     );
     expect(stricterSettingOf(queue, aging)).toBeNull();
   });

@@ -109,7 +109,7 @@ test('names a shovel whose address the cluster does not allow', async () => {
     'shovel.json': { parameters: [{ vhost: '/', component: 'shovel', name: 's', value }] },
   });
   expect(out).toContain("shovel 's' in vhost '/' cannot run because of its src-uri: it is not allowed");
-  expect(out).toMatch(/its copy in Warren is paused\n +→ If a URI points to the old broker/);
+  expect(out).toMatch(/so the copy is paused\n +→ If a URI points to the old broker/);
 });
 
 test('names the ports of plugins that the configuration does not open', async () => {

@@ -314,7 +314,7 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
 
     it('is refused, with the way out, if something does not follow from it', () => {
       expect(errorOf(file)).toMatch(/^node.name .*must be one of the names in cluster.nodes: 1=rmq1, 2=rmq2/);
-      expect(errorOf(`${file}node.name = rmq1`)).toMatch(/^cluster.secret .*the same 16 or more characters/);
+      expect(errorOf(`${file}node.name = rmq1`)).toMatch(/^cluster.secret .*16 or more characters/);
       expect(() => settingsOf(listing('mq.a', 'mq.b'), { ...secret, HOSTNAME: 'mq' })).toThrow(/^node.name /);
       expect(errorOf(listing('rmq1', 'rmq1'))).toMatch(
         /several nodes on the same host.*Set cluster.nodes \(such as 1=n1@/,

@@ -60,7 +60,7 @@ it('finds the virtual host of a foreign dead-letter queue by its name, and refus
   const { body } = await api('GET', 'definitions/c1');
   await api('DELETE', 'vhosts/morgue');
   expect((await api('POST', 'definitions/c2', body)).body.reason).toMatch(
-    /^nothing was changed.*"morgue", which does not exist; create it/,
+    /^nothing was changed.*"morgue", which does not exist; create the vhost/,
   );
   await tenant('morgue');
   await api('POST', 'definitions/c2', body);

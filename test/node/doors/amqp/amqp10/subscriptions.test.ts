@@ -165,7 +165,9 @@ describe('a durable subscription', () => {
   it('is either shared or not', async () => {
     const client = await (await scene()).connect();
     await (await subscribe(client)).detach(false);
-    expect((await subscribe(client, { capabilities: ['shared'] })).error).toMatch(/is not shared: unsubscribe first/);
+    expect((await subscribe(client, { capabilities: ['shared'] })).error).toMatch(
+      /is not shared\. .*: unsubscribe first/,
+    );
   });
 });
 
