@@ -160,7 +160,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.deleteQueue('own');
     await channel.bindQueue('short', 'amq.fanout', '');
     const errors = context.expect.stringMatching(
-      /^(?=.*expire at the same time, so 'short' in 'retry' may exceed)(?=.*'retry' in 'retry': dead letters .* a different order)/s,
+      /^(?=.*expire at the same time, so 'short' in 'retry' may exceed)(?=.*'retry' in 'retry': if moved messages expire .* a different order)/s,
     );
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
