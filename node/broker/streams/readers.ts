@@ -242,7 +242,7 @@ function readWanted(
   if (isTracked && (tag.startsWith(generatedTag) || Buffer.byteLength(tag) > nameBytesMax))
     return invalid(
       trackingArgument,
-      'the offset is stored under the consumer tag, so the client must choose the tag itself. A server-generated tag cannot be used',
+      `the offset is stored under the consumer tag, so the client must choose the tag itself, with at most ${nameBytesMax} bytes. A server-generated tag cannot be used`,
     );
   return { start, filter, name: isTracked ? tag : null };
 }

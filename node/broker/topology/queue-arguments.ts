@@ -93,7 +93,7 @@ export const queueArguments = {
     of: 'queues and streams',
     policy: 'lower',
     about:
-      'The maximum total body size of the ready and delayed messages, in bytes. A stream removes its oldest records at this size. For a stream, [a policy overrides](../guides/topics.md#set-the-retention) the declared value.',
+      "The maximum total body size of the ready and delayed messages, in bytes. A stream removes its oldest records at this size. On a stream, [the policy's value applies](../guides/topics.md#set-the-retention) even if it is higher.",
   },
   'x-max-age': {
     value: age,

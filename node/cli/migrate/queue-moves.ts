@@ -255,7 +255,7 @@ export class QueueMoves {
     const { user } = this.#options.address;
     if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode) && !message.includes('connection limit'))
       return (
-        `${message}. Grant read permission. On the source broker, run: ` +
+        `${message}. Grant read permission on the source broker. This command replaces the user's permissions in the vhost: ` +
         `rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`
       );
     return `${message || code}${code === undefined ? '' : '. Use --from-amqp to specify another AMQP address'}`;

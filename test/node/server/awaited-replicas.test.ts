@@ -22,7 +22,7 @@ const unplanned = [shard([1, 2, 3])];
 test.each<[string, Partial<Status>, string | null]>([
   ['for moves that have begun, and those that will', {}, '2 of 3 shards'],
   ['until it is a member', { nodes: [member(4, { state: 'joining' })], placements: [] }, 'joining'],
-  ['until the lost node has left', { placements: [shard([1, 2, 4])] }, 'has not left'],
+  ['until the lost node has left', { placements: [shard([1, 2, 4])] }, 'finish removing an unreachable node'],
   [
     'while others move',
     { nodes: [1, 2, 3, 4, 5].map(member), placements: [shard([1, 2, 3], [1, 2, 5])] },

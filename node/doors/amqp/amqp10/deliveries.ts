@@ -95,7 +95,7 @@ export class Deliveries {
   }
 
   #timedOut(consumer: number, runs: readonly LeaseRun[], milliseconds: number): void {
-    const text = `a delivery was not settled within ${milliseconds} ms (x-consumer-timeout, consumer.timeout.milliseconds)`;
+    const text = `a delivery was not settled within ${milliseconds} ms (the limit is set by x-consumer-timeout or consumer.timeout.milliseconds)`;
     for (const run of runs) this.#runs.push({ settlement: 'requeue', consumer, ...run });
     this.#endLink(consumer, new BrokerError('precondition-failed', text));
     this.flush();
