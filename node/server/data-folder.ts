@@ -338,8 +338,8 @@ function refusal(config: NodeConfig, found: Found): string | null {
 
 const secondClusterText = ({ dataFolder, name }: NodeConfig): string =>
   `data directory ${dataFolder}: node ${name} formed a second cluster when it started with an empty directory, but its original cluster still lists it as a member. ` +
-  'In the original cluster, replace this node with a new node (warren cluster replace). To save the messages in this directory, start the node with ' +
-  `--cluster.rescue accept-loss and run warren backup. If you no longer need the original cluster, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
+  'Choose which cluster to keep. To keep the original cluster, replace this node there with "warren cluster replace". You can save the messages in this directory by starting this node with ' +
+  `--cluster.rescue accept-loss and running "warren backup". To keep the second cluster instead, stop the nodes of the original cluster and delete the marker file ${join(dataFolder, secondClusterFile)}`;
 
 function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, identity: Identity): string | null {
   if (join !== null)
@@ -361,7 +361,7 @@ function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, ide
 function refusalOfJoined({ name, settings }: NodeConfig, identity: Identity): string | null {
   const { 'node.number': number, 'cluster.nodes': nodes } = settings;
   if (identity.name !== name || (number !== 0 && number !== identity.node))
-    return `belongs to node ${identity.node} "${identity.name}", not to node ${number || '?'} "${name}"`;
+    return `belongs to node ${identity.node} "${identity.name}", not to node ${number === 0 ? '' : `${number} `}"${name}"`;
   return nodes.length === 0
     ? null
     : `belongs to node ${identity.node} "${identity.name}", which joined an existing cluster: start it without cluster.nodes`;

@@ -64,7 +64,7 @@ import type { ProcessMetricsText } from '../observe/metrics/joined-metrics.ts';
 import { answerCheckups } from '../observe/statistics/checkup.ts';
 import type { Finding } from '../observe/statistics/counts.ts';
 import { type Measures, ProcessWatch } from '../observe/statistics/measures.ts';
-import type { OwnProcesses } from '../observe/statistics/process-conditions.ts';
+import { leavingCause, type OwnProcesses } from '../observe/statistics/process-conditions.ts';
 import { encryptionKeys } from '../settings/encryption.ts';
 import { batchLimits } from '../settings/kafka.ts';
 import { tokenBytesMax } from '../settings/oauth.ts';
@@ -499,7 +499,7 @@ class Parts implements NodeParts {
     if (this.#cluster === null) return 'this node is not part of a cluster yet';
     const name = this.#cluster.metadata.member(node)?.name ?? '';
     if (nodeOfProcess(name) !== name)
-      return `cluster member ${node} is ${name}, one of several processes of node ${nodeOfProcess(name)}. To remove the whole node, specify the node name. To run fewer processes, lower node.processes on that node`;
+      return `"${name}" (number ${node}) is only one of the processes of node ${nodeOfProcess(name)}. To remove the whole node, specify its name, "${nodeOfProcess(name)}". To run fewer processes, lower node.processes on that node`;
     return this.#cluster.leave(node, isForced);
   }
 
@@ -526,7 +526,7 @@ class Parts implements NodeParts {
     if (!isInForce('processes', metadata.machineVersion))
       return notYetInForce('processes', 'running more than one process per node (node.processes)', metadata);
     const isLeaving = metadata.member(this.#context.folder.identity!.node)?.state === 'leaving';
-    return isLeaving ? 'the node is leaving the cluster' : null;
+    return isLeaving ? leavingCause : null;
   }
 
   stopAccepting(): Promise<void> {

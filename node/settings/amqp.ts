@@ -53,7 +53,7 @@ export const amqpSettings = {
     '',
     /^[^\0]{0,1024}$/,
     'at most 1024 characters',
-    'The password that the node uses to log in anonymous AMQP clients. It must match the password of amqp.anonymous.user (or of guest, if no anonymous user is set), or anonymous logins fail. If you set amqp.anonymous.user and leave this password empty, no password is checked.',
+    'The password that the node uses to log in anonymous AMQP clients. If you set a password, it must match the password of amqp.anonymous.user (or of guest, if no anonymous user is set). To log anonymous clients in without a password check, set amqp.anonymous.user and leave this setting empty.',
   ),
   'amqp.anonymous.password.file': path('', 'A file that contains the value of amqp.anonymous.password.'),
   'amqp.anonymous.guest': choice(
@@ -109,7 +109,7 @@ export const amqpSettings = {
     256 * MiB,
     1 * KiB,
     4 * GiB,
-    'The memory limit per AMQP connection for partially received messages and open transactions. If you do not set this limit, it is always at least twice amqp.message.bytes.max.',
+    'The memory limit per AMQP connection for partially received messages and open transactions. The default rises to twice amqp.message.bytes.max if that is larger.',
   ),
   'amqp.assembly.total.bytes.max': bytes(
     256 * MiB,
@@ -200,7 +200,7 @@ export const amqpSettings = {
     1 * MiB,
     1 * KiB,
     64 * MiB,
-    'The maximum total size of the message selectors of queue consumers. The limit applies per virtual host and per shard (a group of queues that are replicated together). Each selector counts as at least 64 bytes, plus 256 bytes per % wildcard. Actual memory use is up to 70 times this size, or more for queues with over 32 priorities.',
+    'The maximum total size of the message selectors that the consumers of one virtual host can use in one shard (a group of queues that are replicated together). Each selector counts as at least 64 bytes, and each % wildcard adds 256 bytes. Selectors can use up to 70 times their counted size in memory. On queues with more than 32 priorities, they can use even more.',
   ),
   'selector.matches.max': integer(
     4 * MiB,
@@ -212,7 +212,7 @@ export const amqpSettings = {
     1000,
     100,
     100_000,
-    'The approximate time that a Warren process spends evaluating message selectors before it switches to other work. If the other work takes long, the selectors also get more time, up to 8 times this value.',
+    'The length of the time slice in which a Warren process evaluates message selectors before it switches to other work. The value is approximate. A busy process lengthens the slice to up to 8 times this value, so that consumers with selectors still make progress.',
   ),
   'selector.readers.max': integer(
     4,
@@ -242,7 +242,7 @@ export const amqpSettings = {
     5_000,
     100,
     3_600_000,
-    'A purge or basic.get may have to wait for another node to return messages that it has read ahead for its consumers. If that node does not respond, the operation times out. The timeout is this value plus node.dead.milliseconds.',
+    'How long a purge or basic.get waits for another node to put prefetched messages back in the queue. Nodes prefetch messages for their own consumers. The operation times out if the other node has not responded after this time plus node.dead.milliseconds.',
   ),
   'consumer.rest.milliseconds.max': integer(
     20,
@@ -254,7 +254,7 @@ export const amqpSettings = {
     100,
     1,
     60_000,
-    'A node may take a message from a queue for a consumer whose channel has already reached its global prefetch limit. The node holds the message for up to this long, then returns it to the queue.',
+    'How long a node holds a message that it cannot deliver because the channel has reached its global prefetch limit. After this time, the node returns the message to the queue. This situation arises when several consumers on one channel are assigned messages at the same time.',
   ),
   'arguments.bytes.max': bytes(
     64 * KiB,
@@ -278,13 +278,13 @@ export const amqpSettings = {
     768 * KiB,
     0,
     4 * MiB,
-    'A transaction can publish to queues in several shards (groups of queues that are replicated together). One shard commits the transaction, and writes the list of destination queues in the other shards to its Raft log. This is the maximum size of that list per log entry; a longer list is split across several entries. Warren caps this value at peer.frame.bytes.max minus four times publish.batch.bytes.max.',
+    'The maximum size of the routing data in one Raft log entry of a transaction. The routing data lists the destination queues that are outside the shard (a group of queues that are replicated together) that commits the transaction. A longer list is split across several entries. Each entry must fit into one network frame between nodes, so the effective value is at most peer.frame.bytes.max minus four times publish.batch.bytes.max.',
   ),
   'commit.relay.milliseconds': integer(
     30_000,
     0,
     86_400_000,
-    'How long an SNS publish, or a request to move messages between queues, waits for the messages to reach destination queues in other Raft groups. Messages that take longer still arrive, but newer messages may overtake them.',
+    'How long the node waits for messages to reach destination queues in other Raft groups before it replies to the client. Applies to SNS publishes and to requests that move messages between queues. After this time, the request succeeds anyway. The messages still arrive, but newer messages may overtake them.',
   ),
   'declare.removal.milliseconds': integer(
     10_000,

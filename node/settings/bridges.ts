@@ -53,7 +53,7 @@ export const bridgeSettings = {
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight. This value also sets three separate limits, each half its size. The first is for messages that shovels and pushes read ahead from streams; each shovel or push can always read one message. The second is for message bodies over 256 KiB in shovels. The third is for messages received from remote brokers. When the third limit is reached, each shovel or federation link can still receive one message, using a reserve that is also half this value.',
+    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). A push that already has a request in flight can send another request only while less than half of this memory is in use. In addition, each of the following can use half as much memory as this value: (1) messages that shovels and pushes read ahead from streams, (2) message bodies over 256 KiB in shovels, (3) messages received from remote brokers, and (4) a reserve from which each shovel or federation link can receive one message when (3) is full. When (1) is full, each shovel or push can still read one message.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
@@ -77,7 +77,7 @@ export const bridgeSettings = {
     5_000,
     100,
     600_000,
-    "While a push (a job that sends messages to an HTTP endpoint) is sending a message, other consumers cannot receive that message, as with an SQS visibility timeout. This value is added to the push's request timeout to give the longest time that the message stays hidden.",
+    'The extra time for which a message stays hidden from other consumers while a push (a job that sends messages to an HTTP endpoint) is sending it. As with an SQS visibility timeout, the message becomes available again after the request timeout of the push plus this value.',
   ),
   'bridges.probe.milliseconds.max': integer(
     10_000,
@@ -113,13 +113,13 @@ export const bridgeSettings = {
     MiB,
     16 * KiB,
     4 * MiB,
-    'The amount of message data that each shovel reads ahead from its source. The same value limits unconfirmed publishes: together, the shovels of a process can have this much data in flight to each shard (a Raft group that stores queues).',
+    'The amount of message data that each shovel reads ahead from its source. This value is also the limit for unconfirmed publishes to one shard (a Raft group that stores queues). All shovels that run in the same Warren process share that second limit.',
   ),
   'bridges.shovel.patience.milliseconds': integer(
     1_000,
     100,
     600_000,
-    'If a shovel cannot forward messages for about this long, it reports why it is blocked. The shovel then keeps only the first message that it has read, and returns the other messages to the source.',
+    'The approximate time for which a shovel can be blocked before it reports the reason. The shovel then also requeues the messages that it has read but not forwarded, except for the oldest one.',
   ),
   'bridges.shovel.reads.max': integer(
     4,

@@ -26,7 +26,7 @@ export const deadLetterSettings = {
     16_384,
     1,
     65_536,
-    'Dead letters are routed in batches, with one Raft log entry per batch. A batch is complete when its dead letters have this many destination queues in total.',
+    'The maximum number of message copies in one batch of dead letters. A dead letter that is routed to three queues counts as three copies. The dead letter that reaches this number is the last in its batch. Each batch is one Raft log entry.',
   ),
 } as const satisfies Table;
 

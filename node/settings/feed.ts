@@ -20,7 +20,7 @@ export const feedSettings = {
     1000,
     10,
     600_000,
-    'A node that reads a queue from a remote replica switches to another replica if the current one is stalled. A replica counts as stalled if it makes no progress for this long although the reading node has pending writes.',
+    'How long a replica on another node can be stalled before this node reads its queues from a different replica. A replica counts as stalled if it makes no progress while writes from this node, such as publishes or acks, are waiting to be applied.',
   ),
   'feed.wait.milliseconds': integer(
     1000,

@@ -121,6 +121,6 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    "The memory limit per process for messages that wait for slow MQTT clients with clean sessions. Above the limit, each client's maximum backlog is lowered from mqtt.subscriber.bytes.max to mqtt.write.buffer.bytes. For QoS 0 messages, the lower maximum already applies at 75% of the limit. A large message body counts once, even if several clients wait for it.",
+    'The memory limit per process for the combined backlog of all slow MQTT clients with clean sessions. Normally, one client can have a backlog of up to mqtt.subscriber.bytes.max. While this memory is full, one client can have only mqtt.write.buffer.bytes. QoS 0 messages are restricted in this way as soon as the memory is 75% full. A large message body counts once, even if several clients wait for it.',
   ),
 } as const satisfies Table;

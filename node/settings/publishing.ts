@@ -20,7 +20,7 @@ export const publishingSettings = {
     4 * MiB,
     0,
     1 * GiB,
-    'A node normally has at most publish.batches.inflight.max batches in flight to one shard (a Raft group that stores queues). If only large messages are being published, the node sends additional batches until this many bytes are in flight. 0 disables the additional batches.',
+    'The amount of data that a node can have in flight to one shard (a Raft group that stores queues) while only large messages are being published. Below this amount, the node sends more batches than publish.batches.inflight.max allows, so that network transfers and disk writes overlap. 0 disables the additional batches.',
   ),
   'publish.window.bytes': bytes(
     16 * MiB,
@@ -44,7 +44,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'Before a new subscription (for example, over MQTT) starts, the node asks every other process in the cluster to finish forwarding earlier messages. If a process does not respond within this time, the subscription starts anyway.',
+    'The longest time that a new subscription (for example, over MQTT) waits before it starts. The subscription waits until all Warren processes in the cluster have forwarded the messages that were published before it. If a process does not respond within this time, the subscription starts anyway.',
   ),
   'broadcast.backlog.max': integer(
     100_000,

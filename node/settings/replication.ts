@@ -22,7 +22,7 @@ export const replicationSettings = {
     2,
     0,
     64,
-    'The minimum number of shards (Raft groups that store queues) per process. The cluster adds shards when processes join. When processes leave, the cluster removes surplus shards once they are empty, but keeps at least the number in the `shards` setting.',
+    'The minimum number of shards (Raft groups that store queues) per Warren process. A node runs one process unless you set node.processes. The cluster adds shards when processes join, and removes empty surplus shards when processes leave. The total never falls below the `shards` setting.',
   ),
   'metadata.voters.max': integer(
     7,

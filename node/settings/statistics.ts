@@ -64,7 +64,7 @@ export const statisticsSettings = {
     3,
     0,
     3,
-    'The number of simultaneous node failures that you want the cluster to survive. Warren shows a warning if the cluster survives fewer failures and already has enough nodes to survive more, for example with a higher replication factor. Applies only to clusters of five or more nodes.',
+    'The number of simultaneous node failures that you want the cluster to survive. Warren shows a warning if the replication settings do not reach this number, but only if the cluster has enough nodes to do better. For example, five nodes with a replication factor of 3 survive one failure, but could survive two. Applies only to clusters of five or more nodes.',
   ),
   'findings.push.milliseconds': integer(
     5_000,

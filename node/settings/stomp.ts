@@ -76,7 +76,7 @@ export const stompSettings = {
     32,
     1,
     1_000,
-    'The maximum number of STOMP topic subscriptions on one connection that can match the same message and receive it directly, without a queue. Subscriptions count together if they use the same topic or overlapping wildcard patterns. Further subscriptions still work, but each gets its own queue.',
+    'The maximum number of overlapping topic subscriptions on one STOMP connection that receive messages directly. Subscriptions overlap if they use the same topic, or wildcard patterns that could match the same topic. Direct delivery saves Warren from creating a queue for the subscription. Subscriptions above this limit still work, but each gets its own queue.',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'The maximum number of destinations in one STOMP frame.'),
   'stomp.browse.messages.max': integer(

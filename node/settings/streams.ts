@@ -20,7 +20,7 @@ export const streamSettings = {
     1,
     1,
     64,
-    'Streams are stored in their own Raft groups. This is the minimum number of Raft groups per process that accept new streams. The groups are created when the first stream is declared.',
+    'The minimum number of Raft groups that are available for new streams, per Warren process. A node runs one process unless you set node.processes. Each of these groups stores many streams, and no ordinary queues. The groups are created when the first stream is declared.',
   ),
   'streams.group.bytes.max': bytes(
     64 * GiB,
@@ -44,43 +44,43 @@ export const streamSettings = {
     8 * MiB,
     1 * KiB,
     64 * MiB,
-    'The minimum size of a segment file that the node creates early in order to free old Raft log files. If a Raft group has less stream data than this in the log, the node rewrites that data at the end of the log instead.',
+    'The minimum amount of stream data for which the node creates a segment file when it needs to free old Raft log files. Stream records are first written to the Raft log, and normally stay there until they fill a segment. If a Raft group has at least this much stream data in the log, the node moves the data into a smaller segment. With less data, the node copies the data to the end of the log instead.',
   ),
   'streams.close.request.bytes': bytes(
     32 * MiB,
     1 * MiB,
     1 * GiB,
-    'Stream records wait in the Raft log until the node moves them into a segment file. While they wait, no later log entry can be deleted either. When the later entries that are not records (such as updates to Redis consumer groups) reach this total size, the node moves the records early so that the log can shrink.',
+    'The amount of bookkeeping data, such as updates to Redis consumer groups, that a Raft group for streams can accumulate in its log. The log cannot be truncated past the oldest stream record that is not yet in a segment file. When the bookkeeping data after that record reaches this size, the node moves the records into a segment without waiting for a full segment, so that the log can shrink.',
   ),
   'streams.links.bytes.min': bytes(
     1 * MiB,
     0,
     64 * MiB,
-    'To create a stream segment, the node can hard-link Raft log files instead of copying the records out of them. A stream needs at least this much data in the new segment to use hard links. 0 disables hard links.',
+    'The minimum amount of data that one stream must have in a new segment for the node to use hard links. Stream records are first written to Raft log files, and later copied into a segment. With hard links, the segment reuses the log files instead, so the records are not written twice. 0 disables hard links.',
   ),
   'streams.links.rate.min': bytes(
     16 * MiB,
     0,
     16 * GiB,
-    "The node creates a stream's segment file either by copying records out of the Raft log files or by hard-linking those files. It uses hard links only while the process writes at least this many bytes per second to streams.",
+    'The minimum stream write rate, in bytes per second and per Warren process, at which stream segments use hard links. With hard links, a segment reuses the Raft log files that already contain its records. Below this rate, the records are copied into the segment.',
   ),
   'streams.links.waste.percent': integer(
     10,
     0,
     100,
-    'Stream segments can be hard links to Raft log files, which may also contain obsolete data such as deleted records. The node tolerates obsolete data up to this percentage of the live data, plus streams.links.slack.bytes. Above that amount, the node copies the live records out and deletes the files.',
+    'The amount of obsolete data, such as deleted records, that stream segments can keep on disk, as a percentage of their live data. Applies to segments that reuse Raft log files through hard links. The allowance is this percentage plus streams.links.slack.bytes: for example, 10% of 10 GiB plus 256 MiB is 1.25 GiB. Above the allowance, the node copies the live records to new files and deletes the old files.',
   ),
   'streams.links.slack.bytes': bytes(
     256 * MiB,
     0,
     1024 * GiB,
-    'Stream segments can be hard links to Raft log files, which may also contain obsolete data such as deleted records. The node tolerates this many bytes of obsolete data, plus the percentage in streams.links.waste.percent, before it copies the live records out and deletes the files.',
+    'The amount of obsolete data, such as deleted records, that stream segments can keep on disk in addition to streams.links.waste.percent of their live data. Applies to segments that reuse Raft log files through hard links. When the obsolete data exceeds the sum of both amounts, the node copies the live records to new files and deletes the old files.',
   ),
   'streams.links.free.bytes.min': bytes(
     2 * GiB,
     0,
     1024 * GiB,
-    'When free disk space is below this value, the node creates stream segments by copying records, never by hard-linking Raft log files. The reason is that freeing a hard-linked file later needs extra disk space.',
+    'The minimum free disk space at which new stream segments can reuse Raft log files through hard links. With less free space, the node copies the records into the segment instead. A reused log file also contains obsolete data. To reclaim that space later, the node must first copy the live records out of the file, which needs free space.',
   ),
   'streams.reads.max': integer(
     2,
@@ -134,7 +134,7 @@ export const streamSettings = {
     5,
     1,
     100,
-    'Looking up a stream offset by timestamp needs an index of each segment. This is the percentage of its time that a process spends building these indexes. While a lookup is waiting for an index, the percentage is raised to at least 50.',
+    'The percentage of time that a Warren process spends building timestamp indexes for stream segments. The indexes are needed to look up a stream offset by timestamp. While a lookup is waiting for an index, the percentage is raised to at least 50.',
   ),
 } as const satisfies Table;
 

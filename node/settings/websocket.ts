@@ -57,7 +57,7 @@ export const webSocketSettings = {
     64,
     /^[^\0]{1,255}$/,
     'user names, separated by commas',
-    'Users that are protected against logins from untrusted web pages, as the users in loopback.users are. A web page can log in as one of these users over WebSocket only if the node serves the page or websocket.origins lists its origin. WebSocket clients that are not browsers are not restricted. Over HTTP, these users can log in only if the host in the URL is localhost, an IP address, a name without dots, or a name that ends in .internal or .local.',
+    'Users that untrusted web pages cannot log in as. The users in loopback.users have the same protection. Over WebSocket, a page can log in as a protected user only if the node serves the page or websocket.origins lists its origin; clients that are not browsers are not restricted. The protection also covers HTTP logins. For those, the host in the URL must be localhost, an IP address, a name without dots, or a name that ends in .internal or .local.',
   ),
   'websocket.message.bytes.max': bytes(
     32 * MiB,

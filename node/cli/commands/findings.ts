@@ -8,7 +8,7 @@ export function findingLines(findings: readonly Finding[], now = Date.now()): st
   if (findings.length === 0) return ['no problems found'];
   return findings.flatMap(({ severity, since, text, cause, hint }) =>
     [
-      `${severity}: ${text} (for ${durationText((now - since) / 1000)})`,
+      `${severity}: ${text} (first seen ${durationText((now - since) / 1000)} ago)`,
       `  cause: ${cause}`,
       `  what to do: ${hint}`,
     ].map(printable),

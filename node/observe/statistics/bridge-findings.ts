@@ -130,13 +130,13 @@ export const findingOfMissingSubscriber = (vhost: string, topic: string, queue: 
   hint: 'create the queue again, or unsubscribe it',
 });
 
-export const findingOfLinks = (clusterName: string, linksMax: number): Condition => ({
+export const findingOfLinks = (clusterName: string, linkCount: number): Condition => ({
   severity: 'warning',
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
-  text: `Policies require more than ${count(linksMax, 'federation link')}: links above this limit are not running`,
-  cause: `each federated queue or exchange needs one link per upstream. A second limit also causes this warning: the policies of one virtual host can use at most ${searchesMax} different upstream sets and upstream patterns in total`,
-  hint: 'narrow the policy patterns, or raise bridges.links.max on every node',
+  text: `Policies require more federation links than the limits allow: Warren runs only ${count(linkCount, 'link')}`,
+  cause: `each federated queue or exchange needs one link per upstream. Either the total exceeds bridges.links.max, or the policies of one virtual host use more than ${searchesMax} different upstream sets and upstream patterns`,
+  hint: 'if the number of links equals bridges.links.max, narrow the policy patterns or raise that setting on every node. Otherwise, use fewer different upstream sets and upstream patterns',
 });
 
 /** Returns the finding of a queue that only pushes or only shovels read; null: it does not grow. */

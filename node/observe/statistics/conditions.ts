@@ -276,7 +276,7 @@ function obstacleTo(
       hint: 'add a node in a third zone',
     };
   const progress =
-    'keep all nodes running until the replicas have been moved. `warren cluster status` shows the progress';
+    'keep all nodes running while Warren moves replicas to other zones. `warren cluster status` shows the progress';
   if (isMetadata && 2 * others.length > members.length)
     return { cause: 'this zone contains a majority of the nodes that replicate the cluster metadata', hint: progress };
   if (isMetadata)
@@ -286,14 +286,17 @@ function obstacleTo(
     };
   const down = others.filter(({ up }) => !up);
   if (down.length > 0)
-    return { cause: `replicas cannot be moved to unreachable nodes: ${list(down)}`, hint: `start ${list(down)}` };
+    return {
+      cause: `this zone contains too many replicas, and Warren cannot move them to other zones while these nodes are unreachable: ${list(down)}`,
+      hint: `start ${list(down)}`,
+    };
   const full = others.filter(({ node }) => low.includes(node));
   if (full.length > 0)
     return {
-      cause: `replicas cannot be moved to nodes that are low on disk space: ${list(full)}`,
+      cause: `this zone contains too many replicas, and Warren cannot move them to other zones while these nodes are low on disk space: ${list(full)}`,
       hint: `free disk space on ${list(full)}, or add another node in the same zone`,
     };
-  return { cause: 'replicas are being moved to other zones', hint: progress };
+  return { cause: 'this zone still contains too many replicas of these shards', hint: progress };
 }
 
 function causeWithoutLeader(groups: ClusterStatus['groups']): string {
@@ -340,13 +343,17 @@ function leaveConditions({ blockedLeaves }: ClusterStatus): Condition[] {
       ...down.map((other) => `node ${other} cannot be reached`),
       ...low.map((other) => `node ${other} is low on disk space`),
     ];
+    const remedy =
+      causes.length === 0
+        ? 'wait until the new node has joined, and start any nodes that are down'
+        : 'start any unreachable nodes, and free up space on nodes that are low on disk space';
     return {
       severity: 'warning',
       kind: 'leave-waits',
       object: { kind: 'node', name: node },
       text: `${name === node ? 'Node' : 'Process'} ${name} cannot leave the cluster yet: its replicas of ${shardCount(shards)} cannot be moved to another node`,
       cause: causes.length === 0 ? 'the replicas must move to a node that is still joining' : causes.join(', '),
-      hint: `start any unreachable nodes, and free up space on nodes that are low on disk space. The replicas then move automatically. Keep ${name} running until it has left`,
+      hint: `${remedy}. The replicas then move automatically. Keep ${name} running until it has left`,
     };
   });
 }
@@ -399,7 +406,7 @@ function replicaConditions({ groups, nodes, name: self }: ClusterStatus): Condit
         hint:
           waitsFor === null
             ? `run \`warren rebuild ${name} --http ADDRESS\`, where ADDRESS is the HTTP address of node ${self}`
-            : `the rebuild will start automatically, but cannot start yet: ${waitsFor}`,
+            : `check that the other nodes are running and reachable. Warren will rebuild the replica automatically, but cannot start yet: ${waitsFor}`,
       });
     else if (repairing)
       found.push({

@@ -29,7 +29,7 @@ export function findingsOfExpiring(
 
 function findingOfExpiring({ vhost, name }: QueueRecord, expiring: ExpiringQueue): Finding {
   const clientId = clientIdOf(name);
-  const what = clientId === null ? `Queue ${name}` : `MQTT session ${clientId}`;
+  const what = clientId === null ? `Queue "${name}"` : `MQTT session "${clientId}"`;
   return {
     severity: 'warning',
     kind: 'queue-expires-with-messages',

@@ -12,6 +12,8 @@ export interface OwnProcesses {
   readonly alone: string | null;
 }
 
+export const leavingCause = 'the node is leaving the cluster';
+
 export function processConditions(own: OwnProcesses): Condition[] {
   return [...tooFew(own), ...tooMany(own)];
 }
@@ -25,9 +27,9 @@ function tooMany({ node, others }: OwnProcesses): Condition[] {
           severity: 'warning',
           kind: 'process-surplus',
           object: { kind: 'node', name: node },
-          text: `Node ${node} is running more processes than node.processes specifies: the extra process ${name} cannot leave the cluster yet`,
+          text: `Node ${node} cannot remove its extra process ${name} yet, so it runs more processes than node.processes specifies`,
           cause: state.cannotLeave,
-          hint: `process ${name} continues to run normally, and Warren automatically retries removing it from the cluster`,
+          hint: `fix the reported cause. Warren then removes process ${name} from the cluster automatically. Until then, the process continues to run normally`,
         },
   );
 }
@@ -37,6 +39,10 @@ function tooFew({ node, wanted, others, alone }: OwnProcesses): Condition[] {
   const serving = 1 + others.filter(({ state }) => state?.phase === 'running').length;
   if (serving >= wanted) return [];
   const isWaiting = alone !== null && others.length === 0;
+  const waitingHint =
+    alone === leavingCause
+      ? 'no action is needed: a node does not start more processes while it is leaving'
+      : 'upgrade the other nodes. The remaining processes then start automatically';
   const absent = others.filter(({ state }) => state?.phase !== 'running');
   const causes = absent.map(({ name, state }) =>
     state === null ? `process ${name} is not running` : `process ${name}: ${state.health.reasons.join('; ')}`,
@@ -49,7 +55,7 @@ function tooFew({ node, wanted, others, alone }: OwnProcesses): Condition[] {
       text: `Node ${node} is running only ${serving} of ${wanted} processes`,
       cause: isWaiting ? alone : causes.length > 0 ? causes.join(', ') : 'the other processes are starting',
       hint: isWaiting
-        ? 'upgrade the other nodes. The remaining processes then start automatically'
+        ? waitingHint
         : `the node starts the missing processes automatically. If the problem persists, check the log of ${node}`,
     },
   ];

@@ -50,9 +50,9 @@ const notListed: Condition = {
   severity: 'warning',
   kind: 'topics-not-listed',
   object: { kind: 'cluster', name: 'topics' },
-  text: `More than ${listedMax} topics have problems`,
-  cause: `only the first ${listedMax} topics are listed. The other topics appear as you resolve these problems`,
-  hint: 'run "warren topics" to see the retention of all topics',
+  text: `More than ${listedMax} topics have problems, and only the first ${listedMax} are listed`,
+  cause: 'more topics have missing partitions, or retention settings that need checking',
+  hint: 'resolve the listed problems, and the other topics will appear. "warren topics" shows the retention settings of all topics',
 };
 
 const listed = (topics: readonly TopicState[], findingsOf: (topic: TopicState) => Condition | Condition[]) => [
@@ -80,7 +80,7 @@ function gapOf(metadata: MetadataView, topic: TopicState): Condition | null {
     object: objectOf(topic),
     text: `Topic ${name} is missing partition ${missing}, so Kafka clients cannot see ${count(hidden, 'higher-numbered partition')}`,
     cause: isUnbound
-      ? `stream ${stream.name} has the name of this partition, but is not bound to the topic's exchange`
+      ? `each partition is a stream that is bound to the topic's exchange. Stream "${stream.name}" exists, but is not bound as partition ${missing}`
       : `the stream for this partition was deleted or never created. The next existing stream is ${partitions[missing]!.stream.name}`,
     hint: isUnbound
       ? `if the stream belongs to the topic, bind it to exchange ${name} with the routing key ${missing} and the argument x-stream-partition-order=${missing}`
@@ -94,8 +94,8 @@ const driftOf = (topic: TopicState): Condition => ({
   object: objectOf(topic),
   text: `Topic ${topic.name} may remove records earlier than its retention settings specify`,
   cause:
-    'the streams that store the partitions have different retention limits than the topic. Release 0.2 allowed this, and the upgrade from 0.2 is not finished yet',
-  hint: 'set the retention of the topic with "warren topics change"; repeating the current value is enough. Alternatively, finish the upgrade: Warren then compares the retention of the topic with that of its streams, and applies the longer one',
+    'each partition is stored in a stream, and these streams have different retention limits than the topic. The difference dates from release 0.2, and the upgrade from 0.2 is not finished yet',
+  hint: 'set the retention again with "warren topics change", which applies it to the streams even if the value is unchanged. Alternatively, finish the upgrade: Warren then applies the longer retention to both the topic and its streams',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
@@ -106,11 +106,11 @@ function adjustmentOf(topic: TopicState): Condition | null {
     severity: 'warning',
     kind: 'topic-settings-reconciled',
     object: objectOf(topic),
-    text: `Topic ${name} and the streams that store its partitions had different retention limits: the longer limits now apply`,
+    text: `The upgrade from release 0.2 found conflicting retention limits for topic ${name}, and kept the longer limits`,
     cause:
       changed === ''
-        ? 'the topic had longer retention than its streams, so the upgrade applied the topic settings to the streams'
-        : `the upgrade set ${changed}`,
+        ? 'in release 0.2, the streams that store the partitions could have their own limits. The limits of the topic were longer, so they now apply to the streams too'
+        : `in release 0.2, the streams that store the partitions could have their own limits. The upgrade set ${changed} on the topic`,
     hint: 'check that the topic has the retention that you want. To clear this warning, set any topic setting with "warren topics change"; repeating the current value is enough',
   };
 }

@@ -54,5 +54,5 @@ function endOf({ hours, wait }: UpgradeHold): string {
   if (hours === null)
     return `the hold does not expire, because the global parameter ${holdParameter} does not contain a valid number of hours`;
   if (wait !== null) return `the hold ends at ${new Date(wait.until).toISOString()}`;
-  return `the hold ends once all nodes have run the new release for ${count(hours, 'hour')}`;
+  return `a hold was set to allow a rollback. The hold ends once all nodes have run the new release for ${count(hours, 'hour')}`;
 }
