@@ -70,7 +70,8 @@ export class SnsJudge {
   /** Status 503 leaves the outcome unknown. */
   answered(id: string, status: number, text = ''): void {
     if (status === 503) return;
-    if (status !== 200) return this.#report('nonsense', id, `got a response with status ${status}: ${text}`);
+    if (status !== 200)
+      return this.#report('nonsense', id, `is a message whose publish got the unexpected status ${status}: ${text}`);
     const publish = this.#publishes.get(id)!;
     publish.isAnswered = true;
     if (publish.isPushed) this.address.confirmed(id);
@@ -82,18 +83,18 @@ export class SnsJudge {
     const publish = this.#publishes.get(id);
     this.#copies++;
     if (!publish?.queues.includes(queue))
-      return this.#report('phantom', id, `was found in ${queue}, but should not have been routed to that queue`);
-    if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in ${queue} twice`);
+      return this.#report('phantom', id, `is a message that reached queue "${queue}", but should not have`);
+    if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in queue "${queue}" twice`);
     publish.reached.add(queue);
     if (!isTextOf(id, body))
-      this.#report('corrupt', id, `arrived in ${queue} with a body that differs from the published body`);
+      this.#report('corrupt', id, `arrived in queue "${queue}" with a body that differs from the published body`);
     if (!queue.endsWith('.fifo')) return;
     const group = `${queue} ${id.slice(0, id.lastIndexOf('/'))}`;
     const highest = Math.max(this.#highest.get(group) ?? 0, sequenceOf(id));
     this.#highest.set(group, highest);
     // An unanswered publish may be stored after later ones.
     if (publish.isAnswered && highest > sequenceOf(id))
-      this.#report('order', id, `arrived in ${queue} after the later message with sequence number ${highest}`);
+      this.#report('order', id, `arrived in queue "${queue}" after the later message with sequence number ${highest}`);
   }
 
   /** Call this when nothing more arrives. */

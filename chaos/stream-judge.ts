@@ -43,28 +43,30 @@ export class StreamJudge {
   /** A reader that expected the record at `next` got this one. Returns the offset that it expects now. */
   read(reader: string, next: number, offset: number, id: string): number {
     if (offset !== next)
-      this.#report('order', id, `was read at offset ${offset} by ${reader}, which expected offset ${next}`);
+      this.#report('order', id, `is a record that ${reader} got at offset ${offset}, when offset ${next} was next`);
     const known = this.#records[offset];
     if (known === undefined) this.#first(offset, id);
     else if (known !== id)
       this.#report(
         'divergent',
         id,
-        `is at offset ${offset} for ${reader}, but other readers got ${known} at that offset`,
+        `is the record that ${reader} got at offset ${offset}, but other readers got record ${known} at that offset`,
       );
     return offset + 1;
   }
 
   #first(offset: number, id: string): void {
     this.#records[offset] = id;
-    if (!this.#sent.has(id)) return this.#report('phantom', id, `is at offset ${offset}, but was never sent`);
+    if (!this.#sent.has(id))
+      return this.#report('phantom', id, `is the ID of the record at offset ${offset}, which no publisher sent`);
     if (this.#seen.has(id)) return this.#report('duplicate', id, `is also at offset ${offset}, but was sent only once`);
     this.#seen.add(id);
     this.#confirmed.delete(id);
     const colon = id.lastIndexOf(':');
     const [connection, number] = [id.slice(0, colon), Number(id.slice(colon + 1))];
     const last = this.#last.get(connection) ?? -1;
-    if (number < last) this.#report('order', id, `comes after ${connection}:${last}, which was sent later`);
+    if (number < last)
+      this.#report('order', id, `is a record that was sent before record ${connection}:${last}, but stored after it`);
     this.#last.set(connection, Math.max(last, number));
   }
 

@@ -112,7 +112,8 @@ export class StreamLoad {
       const isDue = endedAt !== null && performance.now() - endedAt > missingMillisecondsMax;
       if (areAtEnd && (this.#judge.awaited === 0 || isDue)) break;
       if (signal?.aborted === true) incomplete = 'the run was interrupted before all remaining messages were consumed';
-      else if (performance.now() > deadline) incomplete = 'the stream could not be read to its end through every node';
+      else if (performance.now() > deadline)
+        incomplete = 'timed out while reading the stream: on at least one node, the reader did not reach the end';
     }
     await this.stopReading();
     if (incomplete === null) this.#judge.finish();

@@ -40,7 +40,8 @@ export class TransactionJudge {
 
   became(transaction: string, fate: Fate): void {
     const known = this.#transactions.get(transaction)!;
-    if (known.fate === 'aborted') this.#report('uncommitted', transaction, `was ${fate} by a fenced producer`);
+    if (known.fate === 'aborted')
+      this.#report('uncommitted', transaction, `is a transaction that must abort, but a fenced producer ${fate} it`);
     else known.fate = fate;
   }
 
@@ -53,7 +54,7 @@ export class TransactionJudge {
     this.#reads++;
     const { input, transaction, place } = output;
     const known = this.#transactions.get(transaction);
-    const seen = `was read at ${place} by ${reader}`;
+    const seen = `is a record that the test consumer "${reader}" read at partition:offset ${place}`;
     if (!known?.inputs.includes(input))
       return this.#report('phantom', input, `${seen}, but no transactional producer wrote it`);
     if (known.fate === 'open' || known.fate === 'aborted')
@@ -72,11 +73,19 @@ export class TransactionJudge {
     for (const [reader, found] of this.#found) {
       for (const input of this.#inputs)
         if (!found.has(input))
-          this.#report('lost', input, `is in the input topic, but ${reader} found no copy in the output topic`);
+          this.#report(
+            'lost',
+            input,
+            `is a record in the input topic, but the test consumer "${reader}" found no copy in the output topic`,
+          );
       for (const [name, { fate, inputs }] of this.#transactions) {
         const count = inputs.filter((input) => found.get(input)?.transaction === name).length;
         if (count < inputs.length && (count > 0 || fate === 'committed'))
-          this.#report(count > 0 ? 'torn' : 'lost', name, `has ${inputs.length} records, but ${reader} found ${count}`);
+          this.#report(
+            count > 0 ? 'torn' : 'lost',
+            name,
+            `is a transaction with ${inputs.length} records, but the test consumer "${reader}" found ${count}`,
+          );
       }
     }
   }

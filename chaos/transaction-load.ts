@@ -84,7 +84,7 @@ export class TransactionLoad {
   async finish(brokers: readonly string[], signal?: AbortSignal): Promise<string | null> {
     const busy = () => this.#workers.find(({ isDone }) => !isDone);
     if (!(await until(() => busy() === undefined, signal)))
-      return `a worker did not reach the end of its input; its last error: ${busy()?.lastError}`;
+      return `a Kafka test client that copies records between topics in transactions did not finish in time (last client error: ${busy()?.lastError})`;
     await Promise.all(this.#workers.map((worker) => worker.stop()));
     const { topic } = this.output;
     const producer = this.#kafka.producer();
@@ -102,7 +102,7 @@ export class TransactionLoad {
     }, signal);
     if (signal?.aborted) return 'interrupted';
     const stuck = (name: string) =>
-      `${name} did not reach the end of the output; its last error: ${this.#lastErrors.get(name) ?? 'none'}`;
+      `the Kafka test consumer "${name}" did not reach the end of topic "${topic}" in time. It reported ${this.#lastErrors.get(name) ?? 'no error'}`;
     if (unreadable.size > 0) return stuck('uncommitted-reader');
     if (this.#unreadLive.size > unread.size) return stuck('live-reader');
     if (counts.some(Number.isNaN)) return 'the list of Kafka transactions could not be read from a node';

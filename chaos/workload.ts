@@ -315,8 +315,11 @@ export class Workload implements Load {
     for (const [i, url] of urls.entries()) {
       for (const [queue, messages] of await this.#count(url)) {
         this.#history.left(queue, i + 1, messages);
-        if (messages === null) leftovers.push(`${queue} could not be queried through ${url}`);
-        else if (messages > 0) leftovers.push(`${queue} still has a message count of ${messages} according to ${url}`);
+        if (messages === null) leftovers.push(`queue "${queue}" could not be queried through ${url}`);
+        else if (messages > 0)
+          leftovers.push(
+            `queue "${queue}" should be empty at the end of the test, but the node at ${url} reports a message count of ${messages}`,
+          );
       }
     }
     return leftovers;

@@ -269,7 +269,9 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     // A cluster with other nodes was set up on purpose, so the caller is a leftover of an earlier one.
     if ([...host.metadata.members()].every((member) => nodeOfProcess(member.name) === options.nodeName))
       events.fatal(
-        new SecondClusterError(`node ${name} expects ${options.nodeName} to be a member of another cluster`),
+        new SecondClusterError(
+          `this node (${options.nodeName}) formed a new cluster when it started with an empty data directory, but node ${name} still lists it as a member of the original cluster`,
+        ),
       );
   };
   const host: Host = new Host({
@@ -849,4 +851,4 @@ const oneReplica =
 
 /** The result of `leave` if no quorum confirmed the change in time. */
 export const unknownFate =
-  'outcome unknown: the cluster did not respond in time. Check the cluster status to see whether the change was applied';
+  'outcome unknown: the cluster did not confirm the change in time, but the change may still take effect. Check the cluster status before you retry';

@@ -37,10 +37,8 @@ export function sendOrders(child: ChildProcess, orders: Orders, milliseconds: nu
       const { kind, number } = Object(answer) as Partial<OrdersAnswer>;
       if (kind === 'chaos orders applied' && number === message.number) finish(null);
     };
-    const timer = setTimeout(
-      () => finish(new Error(`process ${child.pid} did not acknowledge its fault settings within ${milliseconds} ms`)),
-      milliseconds,
-    );
+    const timeoutText = `a node (process ${child.pid}) did not confirm within ${milliseconds} ms that it had applied a change to the injected faults`;
+    const timer = setTimeout(() => finish(new Error(timeoutText)), milliseconds);
     child.on('message', onMessage);
     child.on('exit', ended);
     if (!child.connected) return finish(null);

@@ -21,7 +21,8 @@ const toxiproxyPortInside = 8474;
 const commandMillisecondsMax = 60_000;
 const pollMilliseconds = 200;
 const nodesMax = 9;
-const howToStart = 'start it with "docker compose --env-file chaos/compose.env up --detach --wait"';
+const startCommand = '"docker compose --env-file chaos/compose.env up --detach --wait"';
+const howToStart = `start it with ${startCommand}`;
 
 export async function openComposeTarget(): Promise<Target> {
   const compose = await findCompose();
@@ -100,10 +101,10 @@ class ComposeTarget implements Target {
       broker: await firstBroker(this.nodes.map(({ url }) => url)),
       nodes: `${this.nodes.length} containers (${this.#compose.version})`,
       ...thisMachine(),
-      toxiproxy: `${this.#toxiproxy.version}, a service${
+      toxiproxy: `${this.#toxiproxy.version} (Docker Compose service)${
         this.abilities.has('links')
           ? ''
-          : `; the nodes do not connect to one another through Toxiproxy, so no faults are injected between them: ${howToStart}`
+          : `. No network faults are injected between the nodes, because their connections bypass Toxiproxy. To enable these faults, start the cluster with ${startCommand}`
       }`,
     };
   }

@@ -264,7 +264,7 @@ class LocalTarget implements Target {
 
   async start(node: number): Promise<void> {
     const member = this.#member(node);
-    if (member.hasLeft) throw new Error(`${member.node.name} has permanently left the cluster`);
+    if (member.hasLeft) throw new Error(`cannot start node ${member.node.name}: it has permanently left the cluster`);
     member.isWanted = true;
     if (!member.node.isRunning) this.#startNode(member.node);
   }
@@ -289,12 +289,14 @@ class LocalTarget implements Target {
   // ---- links, disks, clocks ----
 
   async link(from: number, to: number, fault: LinkFault | null): Promise<void> {
-    if (!this.#member(from).links.has(to)) throw new Error(`there is no link from node ${from} to node ${to}`);
+    if (!this.#member(from).links.has(to))
+      throw new Error(`cannot inject a network fault: the test has no proxy from node ${from} to node ${to}`);
     await this.#links.set(linkName(from, to), fault, 'upstream');
   }
 
   async clientLink(node: number, toNode: boolean, fault: LinkFault | null): Promise<void> {
-    if (!this.nodes.some(({ number }) => number === node)) throw new Error(`no client connects to node ${node}`);
+    if (!this.nodes.some(({ number }) => number === node))
+      throw new Error(`cannot inject a fault into client connections: the test's clients do not use node ${node}`);
     const direction = toNode ? 'upstream' : 'downstream';
     await this.#links.set(clientName(node), fault, direction);
     for (const door of optionalDoors)
@@ -369,7 +371,7 @@ class LocalTarget implements Target {
       const found = await this.#find(node.name, number);
       if (found !== undefined && found.node !== number)
         throw new Error(
-          `${node.name} was assigned node number ${found.node}, but its proxies were set up for node number ${number}`,
+          `the cluster gave the new node "${node.name}" the ID ${found.node}, but the test expected the ID ${number} and had set up its network fault injection for that ID`,
         );
       return found?.state === 'member';
     });

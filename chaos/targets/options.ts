@@ -35,7 +35,18 @@ export const thisMachine = (): { readonly node: string; readonly platform: strin
   platform: `${os.platform()} ${os.release()} ${os.arch()}`,
 });
 
+const abilityWords: Readonly<Record<Ability, string>> = {
+  processes: 'kill, stop or start nodes',
+  pause: 'pause nodes',
+  links: 'inject network faults between nodes',
+  clientLinks: 'inject network faults between clients and nodes',
+  disk: 'inject disk faults',
+  clock: 'change the clocks of nodes',
+  membership: 'add or remove nodes',
+  zones: 'test the loss of a zone',
+};
+
 /** Rejects with the error for a missing ability. */
 export async function missing(target: string, ability: Ability): Promise<never> {
-  throw new Error(`${target} does not support the ability "${ability}"`);
+  throw new Error(`cannot ${abilityWords[ability]} when the target is ${target}`);
 }

@@ -132,7 +132,10 @@ export class BackupService implements Backups {
     // Several rescued nodes can disagree about what has happened, so each message is saved where one of them has it.
     const handoffs = this.rescuedLogs === null ? found : [];
     if (handoffs.some(({ isMidTransaction }) => isMidTransaction))
-      throw new BackupError('unavailable', 'a large Redis transaction on streams is running');
+      throw new BackupError(
+        'unavailable',
+        'a large Redis transaction (MULTI/EXEC) is still writing to streams. Try again when it has finished',
+      );
     const kept = copies.use(cut);
     const copy = kept.copies.get(metadataGroup)!;
     const head = Buffer.from(`${JSON.stringify({ handoffs, scope })}\n`);
@@ -186,7 +189,11 @@ export class BackupService implements Backups {
 
   #encodedOf(cut: string): Buffer {
     const encoded = this.#encoded.get(this.#context.copies.use(cut));
-    if (encoded === undefined) throw new BackupError('invalid', 'the node is not the coordinator of this backup');
+    if (encoded === undefined)
+      throw new BackupError(
+        'invalid',
+        'the backup requested its snapshot of the cluster metadata from a node that does not have that snapshot. Start a new backup',
+      );
     return encoded;
   }
 

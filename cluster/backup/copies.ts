@@ -99,7 +99,11 @@ export class Copies {
     this.#kept.set(cut, kept);
     for (const group of groups) {
       const replica = this.#context.groups.get(group);
-      if (replica === undefined) throw new BackupError('unavailable', `the node has no replica of Raft group ${group}`);
+      if (replica === undefined)
+        throw new BackupError(
+          'unavailable',
+          `the backup was about to read a replica of Raft group ${group} that is no longer on this node. Try again`,
+        );
       const permit = await replica.permitCopy();
       if (kept.problem !== null) return permit.cancel();
       kept.copies.set(group, { replica, keptTo: 0, keptRange: 0, permit, taken: null });

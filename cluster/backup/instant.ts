@@ -94,7 +94,7 @@ export class Instants {
 
   #accept({ attempt, indexes }: Report): Indexes | null {
     const state = this.#coordinated.get(attempt);
-    if (state === undefined) throw failed('the backup attempt has already ended');
+    if (state === undefined) throw failed('a Raft leader responded too late while the backup was starting. Try again');
     if (state.isPast) return indexes.map(([group]) => [group, state.indexes.get(group)!]);
     raise(state.indexes, indexes);
     return null;
@@ -103,7 +103,7 @@ export class Instants {
   #limit(request: Begin): Indexes {
     const { groups, clock } = this.#context;
     const lost = request.groups.find((group) => groups.get(group)?.leads !== true);
-    if (lost !== undefined) throw failed(`the node is not the leader of Raft group ${lost}`);
+    if (lost !== undefined) throw failed(`the leader of Raft group ${lost} has just changed. Try again`);
     if (this.#isLimiting) throw failed('another backup is starting');
     const replicas = request.groups.map((group) => groups.get(group)!);
     const indexes = lastIndexes(replicas);

@@ -27,7 +27,10 @@ export class Pages {
     const last = this.#last;
     if (last?.number === number) return last.bytes;
     if (number !== (last?.number ?? -1) + 1)
-      throw new BackupError('invalid', `page ${number} was requested out of order`);
+      throw new BackupError(
+        'invalid',
+        `the backup must download its data in order, but it requested part ${number} out of order. Start a new backup`,
+      );
     const bytes = (last?.bytes ?? Promise.resolve()).then(() => this.#fill());
     this.#last = { number, bytes };
     return bytes;

@@ -80,7 +80,10 @@ export class Readers {
     const [copy, reading] = await this.#open(part);
     const machine = await reading.machine;
     if (!(machine instanceof StreamMachine) || machine.stream(uid) === undefined)
-      throw new BackupError('invalid', `Raft group ${part.group} had no stream ${uid} when the backup started`);
+      throw new BackupError(
+        'invalid',
+        `the backup requested a stream that did not exist when the backup started (internal stream ID ${uid}, Raft group ${part.group}). Start a new backup`,
+      );
     const reader = streams.readerOfCopy(machine, this.#messageReader(copy, machine));
     const work = background.begin();
     // The last read usually still fits, so that the answer is one buffer.
@@ -94,7 +97,7 @@ export class Readers {
       if (answer === 'unknown' || answer === null || answer.next <= next)
         throw new BackupError(
           'unavailable',
-          `the replica of Raft group ${part.group} cannot read record ${next} of a stream yet`,
+          `cannot read a stream at offset ${next}, because the node may still be writing or repairing that part of the stream (internal stream ID ${uid}, Raft group ${part.group}). Try again later`,
         );
       if (answer.lostFrom !== undefined) {
         if (next > from) break;
@@ -118,7 +121,10 @@ export class Readers {
     const surroundings = await this.#surroundingsOf(cut);
     const copy = copies.use(cut).copies.get(group);
     if (copy === undefined || group === 0)
-      throw new BackupError('invalid', `the node has no messages of Raft group ${group} for this backup`);
+      throw new BackupError(
+        'invalid',
+        `the backup requested the messages of Raft group ${group} from a node that took no snapshot of them. Start a new backup`,
+      );
     const reading = this.#readings.getOrInsertComputed(copy, () => {
       const machine = takenOf(copy).then(({ pieces }) => copies.spareOf(group, pieces));
       // The next request reports a failure.
@@ -167,4 +173,7 @@ export class Readers {
 }
 
 const replaced = (group: number) =>
-  new BackupError('ended', `the replica of Raft group ${group} was moved or replaced`);
+  new BackupError(
+    'ended',
+    `the replica of Raft group ${group} was moved or replaced while the backup was reading it. Start a new backup`,
+  );

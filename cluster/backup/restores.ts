@@ -127,7 +127,7 @@ export class RestoreService implements Restores {
 
   async #send(source: object, group: number, uid: number, step: RestoreStep) {
     if (parseRestoreStep(JSON.stringify(step)) === null)
-      throw new BackupError('invalid', 'the restore step is malformed');
+      throw new BackupError('invalid', 'the restore sent invalid state data for this queue or stream to the node');
     return this.#ask(group, (pipe, reply) => pipe.restoreStep(source, uid, step, reply));
   }
 
@@ -152,7 +152,7 @@ export class RestoreService implements Restores {
 }
 
 const malformed = () =>
-  new BackupError('invalid', 'the request body is not valid backup data for this queue or stream');
+  new BackupError('invalid', 'the restore sent invalid message data for this queue or stream to the node');
 
 function* messagesIn(bytes: Buffer, { uid, vhost }: RestoreTarget, after: number): Generator<Item> {
   let [next, read] = [after, 0];

@@ -60,7 +60,7 @@ export function findNodeKey(copies: readonly (Buffer | null)[], { key, oldKey }:
   }
   throw new EncryptionError(
     'corrupt',
-    `the files ${nodeKeyPaths.join(' and ')} are damaged, so the data on this node cannot be decrypted. Restore one of the files, or replace this node with a new one`,
+    `the key files "${nodeKeyPaths.join('" and "')}" are damaged, so the data on this node cannot be decrypted. Restore one of the files, or replace this node with a new one`,
   );
 }
 

@@ -107,12 +107,17 @@ export function createReplicaEvents(
       sendAgain(group);
     },
     halted: (group, error) => {
-      events.log('error', 'group', { group: group.id, error: error.message, stack: error.stack });
+      events.log('error', 'this node has stopped its replica of a Raft group', {
+        group: group.id,
+        error: error.message,
+        stack: error.stack,
+      });
       parts.origin.replicaHalted(group.id);
       parts.mail.statusChanged();
       replicaChanged(group);
     },
-    failed: (group, error) => events.log('error', 'group', { group: group.id, error: error.message }),
+    failed: (group, error) =>
+      events.log('error', 'cannot save or send a snapshot of a Raft group', { group: group.id, error: error.message }),
     snapshotSaved: host.collect,
     beforeInstall: (group, coming) => parts.streams.beforeInstall(group, coming),
     installed: replicaChanged,

@@ -277,7 +277,7 @@ const reports: ReadonlyMap<string, string> = new Map([
   ['makeGroups', 'creating shards'],
   [
     'sealGroup',
-    'a shard no longer accepts new queues, because it is full or the cluster has more shards than it needs',
+    'a shard (Raft group) no longer accepts new queues, but still serves its existing queues. This is normal when a shard is full, or when the cluster has more shards than it needs',
   ],
   ['unsealGroup', 'a shard (Raft group) accepts new queues again'],
   ['closeGroup', 'removing a shard (Raft group) that has no queues'],

@@ -185,7 +185,7 @@ export class OutboxDriver {
         if (view === null && isOwed())
           group.halt(
             new Error(
-              `the replica is damaged: message ${ordinal} of log entry ${index} is waiting to be forwarded but cannot be read`,
+              `the replica is damaged: a dead letter (message ${ordinal} of Raft log entry ${index}) is waiting to be forwarded but cannot be read`,
             ),
           );
         else done(view);

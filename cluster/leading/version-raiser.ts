@@ -102,7 +102,7 @@ export class VersionRaiser {
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
       report(
         'warn',
-        'the rollback period set by "warren upgrade hold" cannot expire, because Warren could not record when it started. Warren needs a global parameter for that, and the cluster already has the maximum number. Delete a global parameter, or end the period now with "warren upgrade finish"',
+        'the rollback period set by "warren upgrade hold" will not expire automatically. Warren must store the start time of the period in a global parameter, but the cluster has reached its limit of global parameters. Delete a global parameter, or end the period now with "warren upgrade finish"',
         {},
       );
     });

@@ -73,7 +73,8 @@ export class Reads {
         continue;
       }
       const run = group.find(index);
-      if (run === null) return done(new LogError('missing', `entry ${index} of group ${id} is not on this node`), []);
+      if (run === null)
+        return done(new LogError('missing', `cannot find log entry ${index} of Raft group ${id} on this node`), []);
       const slot = run.slot(index);
       if (place > 0 && bytes + run.lengths[slot]! > bytesMax) break;
       bytes += run.lengths[slot]!;
@@ -90,12 +91,12 @@ export class Reads {
         return done(
           new LogError(
             'missing',
-            `entries of group ${id} were compacted, and only the messages that are still needed remain`,
+            `cannot read log entries of Raft group ${id} in full: this node has already removed parts of them to free disk space`,
           ),
           [],
         );
       if (group.epoch !== epoch && !isCurrent(group, entries))
-        return done(new LogError('missing', `entries of group ${id} were truncated while they were read`), []);
+        return done(new LogError('missing', `log entries of Raft group ${id} were truncated while they were read`), []);
       done(null, entries);
     });
   }
@@ -166,7 +167,7 @@ export class Reads {
 /** Damage in a log that has ended meanwhile says nothing about the replica that has taken its place. */
 const errorFor = ({ group, hasEnded }: GroupLog, error: Error): Error =>
   hasEnded && isDamage(error)
-    ? new LogError('missing', `the log of group ${group} was dropped while it was being read`)
+    ? new LogError('missing', `this node removed or reset its replica of Raft group ${group} while reading its log`)
     : error;
 
 /** True if none of these entries was replaced by a truncation. */

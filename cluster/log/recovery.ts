@@ -36,6 +36,7 @@ import {
   type Manifest,
   type ManifestFile,
   manifestPath,
+  manifestText,
   readManifest,
   type Truncation,
   writeManifest,
@@ -163,7 +164,11 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
   // The manifest is durable before the first log file exists. So if there are files without a manifest, it was lost.
   for (const folder of [logFolder, snapshotFolder])
     if ((await disk.list(folder)).length > 0)
-      throw new LogError('corrupt', `manifest is missing, but ${folder}/ is not empty. ${remedy}`, manifestPath);
+      throw new LogError(
+        'corrupt',
+        `${manifestText(manifestPath)} is missing, but the directory "${folder}" is not empty. ${remedy}`,
+        manifestPath,
+      );
   const fresh: Manifest = {
     ...{ clusterId: identity.clusterId, nodeUuid: identity.nodeUuid },
     generation: 1,
@@ -180,7 +185,7 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
 
 /** Without a manifest, it is unknown what this node has acknowledged. */
 const remedy =
-  'Restore the whole data directory, but only from a copy that includes the last write of this node. If you have no such copy, replace this node with a new one';
+  'Restore the whole data directory, but only from a copy that was made after this node last wrote to the directory. If you have no such copy, replace this node with a new one';
 
 async function findManifest(disk: Disk): Promise<FoundManifest | null> {
   try {
@@ -193,9 +198,17 @@ async function findManifest(disk: Disk): Promise<FoundManifest | null> {
 
 function checkIdentity(found: Identity, expected: Identity, path: string): void {
   if (found.clusterId !== expected.clusterId)
-    throw new LogError('foreign', `the log belongs to cluster ${found.clusterId}, not ${expected.clusterId}`, path);
+    throw new LogError(
+      'foreign',
+      `according to the file "${path}", the Raft log in the data directory belongs to cluster ${found.clusterId}, but this node belongs to cluster ${expected.clusterId}`,
+      path,
+    );
   if (found.nodeUuid !== expected.nodeUuid)
-    throw new LogError('foreign', `the log belongs to node ${found.nodeUuid}, not ${expected.nodeUuid}`, path);
+    throw new LogError(
+      'foreign',
+      `according to the file "${path}", the Raft log in the data directory belongs to node ${found.nodeUuid}, but this is node ${expected.nodeUuid}`,
+      path,
+    );
 }
 
 // ---- 2. log files ----
@@ -272,7 +285,7 @@ async function takeLogFile(
   if (opened.kind === 'newer')
     throw new LogError(
       'corrupt',
-      `manifest is older than a log file: an old copy of the manifest was restored. ${remedy}`,
+      `${manifestText(manifestPath)} was restored from an old copy: it is older than the log file "${path}". ${remedy}`,
       path,
     );
   if (opened.kind === 'empty') {
