@@ -75,7 +75,7 @@ export async function scanRecords(
     const payload = openPayload(file.cipher, header, stored, at)?.payload ?? null;
     if (payload === null && !(await wasDurable(at))) break;
     const problem = indexRecord(file, header, payload, at);
-    if (problem !== null) damaged.set(header.group, `${problem} (${file.path} at ${at})`);
+    if (problem !== null) damaged.set(header.group, `${problem} (${file.path} at byte ${at})`);
     syncedTo = Math.max(syncedTo, header.syncedBefore);
     at += bytes;
   }
@@ -106,7 +106,7 @@ function indexRecord(file: LogFile, header: RecordHeader, payload: Buffer | null
     if (error instanceof LogError) return error.detail;
     throw error;
   }
-  return payload === null ? 'a synced record is damaged' : null;
+  return payload === null ? 'a log record that was already flushed to disk is corrupt' : null;
 }
 
 function noteRecord(file: LogFile, header: RecordHeader, payload: Buffer | null, offset: number): void {

@@ -88,27 +88,27 @@ export async function readSnapshotInfo(
   bytes: number,
   path: string,
 ): Promise<SnapshotInfo> {
-  const damaged = (what: string) => new LogError('corrupt', `snapshot: ${what}`, path, base);
+  const damaged = (what: string) => new LogError('corrupt', `the snapshot file ${what}`, path, base);
   const start = await readBytes(handle, base, headerBytes);
-  if (start.length < headerBytes || start.readUInt32LE(0) !== magic) throw damaged('not a snapshot');
+  if (start.length < headerBytes || start.readUInt32LE(0) !== magic) throw damaged('has no snapshot header');
   const configurationBytes = start.readUInt32LE(36);
-  if (configurationBytes > 0x1_0000) throw damaged('header is damaged');
+  if (configurationBytes > 0x1_0000) throw damaged('has a damaged header');
   const whole = Buffer.concat([start, await readBytes(handle, base + headerBytes, configurationBytes)]);
   whole.fill(0, 8, 12);
   if (whole.length !== headerBytes + configurationBytes || crc32(whole) !== start.readUInt32LE(8))
-    throw damaged('header is damaged');
+    throw damaged('has a damaged header');
   if (start.readUInt16LE(4) !== version) throw new LogError('version', 'unknown snapshot version', path);
   const view = viewOf(whole);
   const chunkBytes = view.getUint32(32, true);
-  if (chunkBytes === 0) throw damaged('header has a chunk size of 0');
+  if (chunkBytes === 0) throw damaged('has a chunk size of 0 in its header');
   const stateOffset = headerBytes + configurationBytes;
   const trailer = await readBytes(handle, base + bytes - trailerBytes, trailerBytes);
   if (trailer.length < trailerBytes || trailer.readUInt32LE(0) !== trailerMagic)
-    throw damaged('file is truncated, or its trailer is damaged');
+    throw damaged('is truncated, or its end is damaged');
   const stateBytes = readU64(viewOf(trailer), 4);
   const chunks = Math.ceil(stateBytes / chunkBytes);
   if (stateOffset + stateBytes + 4 * chunks + trailerBytes !== bytes)
-    throw damaged('file is truncated, or its trailer is damaged');
+    throw damaged('is truncated, or its end is damaged');
   const meta = {
     index: readU64(view, 16),
     term: readU64(view, 24),
@@ -134,7 +134,7 @@ export async function checkSnapshot(
   const tableStart = stateStart + stateBytes;
   const end = await readBytes(handle, tableStart, 4 * chunks + trailerBytes);
   const damaged = (offset: number) =>
-    new LogError('corrupt', 'snapshot: bytes do not match their checksum', path, offset);
+    new LogError('corrupt', 'the snapshot file does not match its checksum', path, offset);
   const complete = end.length === 4 * chunks + trailerBytes;
   if (!complete || crc32(end.subarray(0, -4)) !== end.readUInt32LE(end.length - 4)) throw damaged(tableStart);
   for (let chunk = 0; chunk < chunks; chunk++) {

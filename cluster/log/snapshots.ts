@@ -262,7 +262,7 @@ export class Snapshots {
       if (run === null)
         throw new LogError(
           'missing',
-          `live entry ${index} of group ${group.group} is still needed, but is not in this node's log`,
+          `live entry ${index} (a log entry whose data is still needed) is missing from this node's log of Raft group ${group.group}`,
         );
       entries.add(run, run.slot(index));
     }

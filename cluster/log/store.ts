@@ -157,7 +157,7 @@ export class Store implements Log {
     if (known !== undefined && known.replica > replica)
       throw new LogError(
         'stale',
-        `the log of group ${id} belongs to replica ${known.replica}, not the older replica ${replica}`,
+        `the stored log of Raft group ${id} belongs to the node with ID ${known.replica}, but this node has ID ${replica}: check that this node uses its own data directory`,
       );
     // The earlier replica's snapshot file is removed at the next start: it may be needed until this record is durable.
     this.#begin(this.#records.create(id, replica, snapshot));
@@ -244,7 +244,7 @@ export class Store implements Log {
     done: (error: Error | null, entries: LogEntry[]) => void,
   ): void {
     const group = this.#groups.get(id);
-    if (group === undefined) return done(new LogError('missing', `group ${id} is not on this node`), []);
+    if (group === undefined) return done(new LogError('missing', `this node has no log of Raft group ${id}`), []);
     this.#reads.entries(group, first, last, bytesMax, done);
   }
 

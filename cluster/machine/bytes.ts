@@ -198,7 +198,7 @@ export class ByteReader {
   /** Waits for the end. Throws if there are more bytes. */
   *end(): Steps {
     yield;
-    if (!this.atEnd) throw new Error('snapshot is longer than its state');
+    if (!this.atEnd) throw new Error('the snapshot is damaged: it is longer than expected');
   }
 
   u8(): number {

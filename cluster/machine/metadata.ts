@@ -500,7 +500,7 @@ export class MetadataMachine implements Machine, MetadataView {
     if (tenants !== undefined) restored.#tenants.restored(tenants);
     for (const [group, { id }] of restored.#topology.homes())
       if (!restored.#nodes.isOpen(id.node, id.incarnation)) restored.#topology.endHome(group);
-    if (restored.stateHash() !== stateHash) throw new Error('the restored metadata have another state hash');
+    if (restored.stateHash() !== stateHash) throw new Error('the cluster metadata snapshot has a wrong checksum');
     // The old state stays in place until the new one is complete and checked.
     return () => this.#become(restored);
   }
@@ -572,7 +572,7 @@ export class MetadataMachine implements Machine, MetadataView {
   #loadHead(head: MetadataHead): void {
     const { shards } = this.#options;
     if (head.shards !== shards)
-      throw new Error(`the snapshot has ${head.shards} shards, but this node is configured for ${shards}`);
+      throw new Error(`the cluster metadata has ${head.shards} shards, but this node is configured for ${shards}`);
     rulesOf(this.#options.versions, Math.max(head.version, head.machineVersion), 'the snapshot');
     this.#version = head.version;
     this.#setRules(head.version, 'the snapshot');

@@ -339,7 +339,10 @@ export function notYetInForce(novelty: Novelty, what: string, metadata: KnownNod
     const first = names === '' ? '' : `every node runs this release (not yet upgraded: ${names}) and `;
     return `${what} is available once ${first}the upgrade is finished: run "warren upgrade finish"`;
   }
-  const missing = names === '' ? 'try again in a moment' : `not yet upgraded: ${names}`;
+  const missing =
+    names === ''
+      ? 'all nodes already do, but the cluster is still enabling the feature: try again in a moment'
+      : `not yet upgraded: ${names}`;
   return `${what} is available once every node runs this release (${missing})`;
 }
 
@@ -367,7 +370,7 @@ export function rulesOf<T>(versions: readonly T[], version: number, what: string
   const rules = versions[version - 1];
   if (rules === undefined)
     throw new Error(
-      `${what} needs machine version ${version}, but this node only supports versions up to ${versions.length}`,
+      `${what} needs a newer release of Warren (state-machine version ${version}; this node supports up to ${versions.length}): upgrade this node first`,
     );
   return rules;
 }

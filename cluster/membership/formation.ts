@@ -226,8 +226,12 @@ class Forming {
       if (outcome.kind === 'failed') {
         if (outcome.reason === expectedByCluster && this.#others.length === 0)
           return this.#refuseSecondCluster(connection.remoteAddress);
-        if (outcome.reason !== null)
-          report('warn', 'peer connection rejected', { address: connection.remoteAddress, reason: outcome.reason });
+        // The peer's own wording is part of the protocol, and does not say which node it means.
+        const reason =
+          outcome.reason === expectedByCluster
+            ? 'the peer expects this node to be a member of an existing cluster, but this node has an empty data directory'
+            : outcome.reason;
+        if (reason !== null) report('warn', 'peer connection rejected', { address: connection.remoteAddress, reason });
         return done(null);
       }
       this.#connections.add(connection);
@@ -271,9 +275,10 @@ class Forming {
     const { clusterId } = peer;
     if (this.#prepared?.clusterId === clusterId) return this.#commit(this.#prepared);
     const { nodeName } = this.#options;
-    const what = this.#prepared === null ? 'is empty' : 'was prepared for another cluster';
+    const what = this.#prepared === null ? 'is empty' : 'contains only an unfinished attempt to form a new cluster';
     this.#refuse(
-      `node ${nodeName}: its data directory ${what}, but node ${peer.name} belongs to an existing cluster (${clusterId}) ` +
+      `node ${nodeName} appears to have lost its data: its data directory ${what}. ` +
+        `Node ${peer.name} is already in a cluster (${clusterId}) ` +
         `that ${nodeName} was part of. A node that lost its data must not rejoin under its old name, because it could help elect a leader that lacks some ` +
         'confirmed messages. Those messages would be lost. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
     );

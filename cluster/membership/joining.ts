@@ -194,8 +194,9 @@ class Asking {
         if (answer.kind === 'joined' && answer.format.clusterId !== clusterId)
           return over('the response came from another cluster');
         this.end();
+        const rejected = firstProcess === null ? 'this node' : 'an additional process of this node';
         if (answer.kind === 'refused')
-          return this.#fail(new FormationError(`the cluster rejected this node: ${answer.reason}`));
+          return this.#fail(new FormationError(`the cluster rejected ${rejected}: ${answer.reason}`));
         const { kind: _, ...membership } = answer;
         this.#finish({ ...membership, uuid: this.#options.uuid });
       },
@@ -323,19 +324,20 @@ export class Door {
   /** The process has an empty folder, so the data of the member with its name is lost. Returns what it waits for. */
   async #letGo({ node, name, state }: MemberRecord): Promise<string> {
     const { isUp, leave, report } = this.#context;
+    const who = `process '${name}' (an additional process of this node)`;
     if (state !== 'leaving') {
       if (isUp(node))
-        return `a broker process named ${name} is still running with different data. This new process has the same name and an empty data directory, and can join only after the old process exits`;
+        return `an earlier instance of ${who} is still running. The new instance has an empty data directory, and can join only after the earlier instance exits`;
       const problem = await leave(node);
       if (problem !== null)
-        return `broker process ${name} has lost its data, so it must leave the cluster and rejoin. The process cannot leave yet: ${problem}`;
+        return `${who} has lost its data. Before the process can rejoin, the cluster must remove its old membership, which is not possible yet: ${problem}`;
       report(
         'warn',
         "one of a node's broker processes has lost its data; the process will leave the cluster and rejoin empty",
         { node, name },
       );
     }
-    return `broker process ${name} has lost its data. The process will rejoin once the replicas that it held have been rebuilt on other nodes`;
+    return `${who} has lost its data. The process will rejoin once the replicas that it held have been rebuilt on other nodes`;
   }
 
   #welcome(node: number): Answer {
@@ -357,7 +359,7 @@ const missingProtectionsText = (name: string, settings: readonly string[]): stri
 /** The sentence for a refused `joinNode`. More nodes than earlier releases allow need a version that all nodes know. */
 export function joinRefusalText(value: number, metadata: KnownNodes & Pick<MetadataView, 'machineVersion'>): string {
   if (value !== MemberRefusal.tooManyNodes || isInForce('groups', metadata.machineVersion)) return refusalText(value);
-  return notYetInForce('groups', `a cluster of more than ${membersMax} nodes`, metadata);
+  return notYetInForce('groups', `support for more than ${membersMax} nodes`, metadata);
 }
 
 /** The member that has the name of a further process, and another data folder. */

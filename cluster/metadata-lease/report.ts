@@ -54,7 +54,7 @@ export class LeaseReport {
         this.#isTold = false;
         this.#report(
           'warn',
-          'metadata lease regained; this node can route messages again, and publishers are unblocked',
+          "metadata lease (this node's permission to route messages) regained; publishers are unblocked ('seconds' is the length of the interruption)",
           { seconds },
         );
       });

@@ -283,7 +283,8 @@ class OsFile implements DiskFile {
       const next = first + round.length;
       if (written === bytes && next === buffers.length) return this.#finish(done, null);
       if (written === bytes) return this.#writeFrom(descriptor, buffers, next, offset + written, done);
-      if (written === 0) return this.#finish(done, new Error('the operating system wrote nothing and gave no error'));
+      if (written === 0)
+        return this.#finish(done, new Error('a write to a file stored 0 bytes: check the disk and its free space'));
       // A short write: the disk is full, a signal came, or it was over 2 GiB. The next call continues, or returns the reason.
       this.#writeFrom(descriptor, remainder(buffers, first, written), 0, offset + written, done);
     });

@@ -60,7 +60,10 @@ export class Answerer {
       const value = await answer(JSON.parse(body.toString('utf8')));
       const bytes = Buffer.from(JSON.stringify(value ?? null), 'utf8');
       if (bytes.length <= limits.answerBytesMax) return { outcome: 'answered', bytes };
-      report('warn', 'an RPC response exceeds the size limit', { question: name, bytes: bytes.length });
+      report('warn', "an internal RPC response is too large and was not sent ('question' is the request type)", {
+        question: name,
+        bytes: bytes.length,
+      });
       return { outcome: 'tooLarge', bytes: nothing };
     } catch (error) {
       failed('questions', error, { question: name });

@@ -67,7 +67,9 @@ export class Questions {
     const { node: self, clock, limits, peers } = this.#context;
     const bytes = Buffer.from(JSON.stringify(body ?? null), 'utf8');
     if (bytes.length > limits.pieceBytes)
-      throw new RangeError(`RPC request ${name} is ${bytes.length} bytes; the limit is ${limits.pieceBytes}`);
+      throw new RangeError(
+        `the internal RPC request '${name}' is too large: ${bytes.length} bytes, and the limit is ${limits.pieceBytes}`,
+      );
     if (Buffer.byteLength(name) > nameBytesMax)
       throw new RangeError(`the RPC name is longer than ${nameBytesMax} bytes`);
     const until = clock.now() + milliseconds;

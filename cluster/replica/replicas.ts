@@ -181,7 +181,11 @@ export class Replicas {
     if (!isFirst) this.#kinds.set(id, name);
     const kind = (this.#context.options.groupKinds ?? groupKinds)[name ?? ''];
     if (kind === undefined)
-      throw new Error(`Raft group ${id} is of an unknown kind: ${name ?? 'the group was deleted'}`);
+      throw new Error(
+        name === undefined
+          ? `cannot start a replica of Raft group ${id}, because the group is no longer in the cluster metadata`
+          : `cannot start a replica of Raft group ${id}, because this release does not support groups of type '${name}'`,
+      );
     return kind;
   }
 
@@ -294,7 +298,9 @@ export class Replicas {
   #beginAnew(id: number): void {
     this.#context.log.createGroup(id, this.#context.options.node, this.beginning(id));
     const group = this.#begin(id, { term: 0, vote: 0, repairTo: unknownIndex });
-    group.halt(new LogError('corrupt', 'the log was damaged, and this replica may have been lost'));
+    group.halt(
+      new LogError('corrupt', "this node's Raft log was damaged, so this replica may lack data and must be rebuilt"),
+    );
   }
 
   // ---- removing replicas ----

@@ -338,14 +338,19 @@ export class Keeper {
       // The other node may notice only now that its segment is damaged.
       if ((await holds(node, id, true)) === false) continue;
       mayHave.push(node);
-      problem = failure;
+      problem = `copying from node ${node} failed: ${failure}`;
     }
     if (isGone()) return this.#missing.delete(id);
     // The ranges that an offered one is to replace have its records, too.
     if (machine.offer?.number === id.range) throw new Unavailable('the leader does not have the segment');
     if (!this.#missing.add(id, mayHave, clock.now())) return;
     if (mayHave.length === 0) report('error', 'stream records are lost: no node has them', { ...id });
-    else report('warn', 'stream records are missing on this node', { ...id, mayBeAt: mayHave.join(' '), problem });
+    else
+      report(
+        'warn',
+        "stream records are missing on this node and could not be copied yet ('range' is the number of the segment file; 'mayBeAt' lists the nodes that may have a copy)",
+        { ...id, mayBeAt: mayHave.join(' '), problem },
+      );
   }
 
   /** Null, or why this node's segment cannot be taken. */

@@ -25,13 +25,14 @@ export class RangeCheck {
     }
     const sum = this.#sum;
     block.eachRecord(0, (record) => {
-      if (record.offset < sum.next) throw new SegmentError(`record ${record.offset} of stream ${uid} is out of order`);
+      if (record.offset < sum.next)
+        throw new SegmentError(`record ${record.offset} of the stream with ID ${uid} is out of order`);
       sum.add(record);
     });
     if (sum.next < endOf(part)) return;
     if (sum.next > endOf(part) || sum.sum !== part.sum)
       throw new SegmentError(
-        `the records of stream ${uid} in the segment do not match their expected offsets or checksum`,
+        `the records of the stream with ID ${uid} in the segment do not match their expected offsets or checksum`,
       );
     this.#left.delete(uid);
   }
@@ -39,6 +40,6 @@ export class RangeCheck {
   /** All blocks were read. */
   end(): void {
     const [uid] = this.#left.keys();
-    if (uid !== undefined) throw new SegmentError(`the segment is missing records of stream ${uid}`);
+    if (uid !== undefined) throw new SegmentError(`the segment is missing records of the stream with ID ${uid}`);
   }
 }

@@ -101,7 +101,7 @@ export function checkHeader(bytes: Buffer, { group, range }: SegmentId): Segment
     throw new SegmentError('the segment header is damaged');
   const format = view.getUint16(4, true);
   if ((format !== 1 && format !== 2) || view.getUint16(6, true) !== 0)
-    throw new SegmentError('the segment was written by a newer version of Warren');
+    throw new SegmentError('the segment file has an unknown format, probably from a newer version of Warren');
   return format;
 }
 
@@ -412,7 +412,8 @@ export function checkBlock(bytes: Buffer, at: number): number {
   if (end < at + blockHeadBytes || end > bytes.length) throw new SegmentError('a block has an invalid length');
   if (view.getUint32(at + 17) !== crc32(bytes.subarray(at + checkedFrom, end)))
     throw new SegmentError('a block is damaged');
-  if (view.getUint8(at + 16) !== amqpMagic) throw new SegmentError('a block was written by a newer version of Warren');
+  if (view.getUint8(at + 16) !== amqpMagic)
+    throw new SegmentError('a block of records has an unknown format, probably from a newer version of Warren');
   return end;
 }
 

@@ -152,7 +152,7 @@ export function createAcceptHandshake(party: HandshakeParty): Handshake {
         const reason = checkIntroduction(their, party.self);
         if (reason !== null) return refuse(reason);
         if (isJoining(their.identity.clusterId) && party.secret === '')
-          return refuse('no cluster.secret is set, so no node can join');
+          return refuse('no cluster.secret is set on the contacted node, so no other node can join its cluster');
         const ours = encodeIntroduction(party, their.lane, their.identity.node);
         introduced = { their, theirs: message.body, ours };
         return { kind: 'send', bytes: encodeMessage(MessageKind.introduction, ours) };
@@ -240,7 +240,7 @@ function checkDialled(
   const { node, name } = their.identity;
   if (expected !== null && (node !== expected.node || name !== expected.name))
     return `node ${node} (${name}) responded at the address of node ${expected.node} (${expected.name})`;
-  return their.lane === lane ? null : 'the handshake response is for the wrong connection type (control or bulk)';
+  return their.lane === lane ? null : 'protocol violation: the handshake response has the wrong connection type';
 }
 
 function prove(secret: string, role: 'dialler' | 'acceptor' | 'gone', dialler: Buffer, acceptor: Buffer): Buffer {

@@ -45,7 +45,7 @@ export class OutgoingLane {
     connection.onData = (chunk) => {
       this.#silentTicks = 0;
       if (chunk.some((byte) => byte !== aliveByte))
-        this.#break('the peer sent frames on a connection that it did not open');
+        this.#break('protocol violation: the peer sent frames on a one-way connection from this node to the peer');
     };
     connection.onDrain = () => this.#tellDrained();
     connection.onClose = () => this.#break(null);

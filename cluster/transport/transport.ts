@@ -194,7 +194,8 @@ class PeerTransport implements Transport {
   #check({ node, name, uuid, incarnation }: Identity): string | null {
     const peer = this.#peers.get(node);
     if (peer === undefined) return `node ${node} is not a known cluster member`;
-    if (peer.address.name !== name) return `node ${node} is known as ${peer.address.name}, not ${name}`;
+    if (peer.address.name !== name)
+      return `a node named '${name}' claims node ID ${node}, but that ID belongs to '${peer.address.name}'`;
     if (incarnation < peer.incarnation)
       return `node ${node} reports run number ${incarnation}, but had already reached ${peer.incarnation}. The run number increases at every start of a node, so its data directory is an old copy. Replace the node with a new one`;
     return this.#events.checkPeer(node, name, uuid, incarnation);

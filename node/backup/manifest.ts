@@ -128,6 +128,7 @@ export async function readContents(store: ObjectStore, key: Buffer | null, manif
     );
   }
   const contents = JSON.parse(`${gunzipSync(await readBlob(store, key, manifest.contents))}`);
-  if (contents.id !== id) throw new Damage(`${manifestName(id)} refers to the contents of another backup`);
+  if (contents.id !== id)
+    throw new Damage(`the manifest ${manifestName(id)} points to a table of contents that has the wrong backup ID`);
   return 'definitions' in contents ? fromFormat1(contents) : contents;
 }

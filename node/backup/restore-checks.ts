@@ -101,10 +101,12 @@ export async function checkTargets(
     if (run !== null) throw fullRestoreRuns();
     if (rival !== null) throw rivalRestore(saved, rival);
     const what = describe(stream ? 'stream' : 'queue', saved);
-    if (state !== 'absent' && stream !== (saved.topic !== undefined))
+    if (state !== 'absent' && stream !== (saved.topic !== undefined)) {
+      const rename = isVhost(wish) ? '' : 'restore under a different name with --as, or ';
       throw new BackupProblem(
-        `${what} already exists, but the backup contains a ${stream ? 'queue' : 'stream'} with that name: ${way}`,
+        `${what} already exists, but the backup contains a ${stream ? 'queue' : 'stream'} with that name: ${rename}delete the existing ${stream ? 'stream' : 'queue'} first`,
       );
+    }
     if (state === 'taken')
       throw new BackupProblem(
         `${what} ${stream ? 'has already been written to' : 'has messages'}, and a restore requires an empty ${stream ? 'stream' : 'queue'}: ${way}`,

@@ -83,7 +83,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.tooManyNodes]: 'the cluster has reached the maximum number of nodes',
   [MemberRefusal.lastNode]: 'this is the last node of the cluster, and removing it would lose all data',
   [MemberRefusal.tooFewUp]:
-    'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Start the nodes that are down first',
+    'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Bring the unavailable nodes back online, then try again',
   [MemberRefusal.shardDown]:
     'a shard (Raft group) on this node has no quorum, so the shard cannot be moved to other nodes. Nothing was changed. Start the nodes that store the other replicas of the shard first',
   [MemberRefusal.oneAtATime]:
@@ -91,7 +91,8 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.notLeaving]: 'the node is not being removed from the cluster',
   [MemberRefusal.hasReplicas]: 'the node still stores replicas',
   [MemberRefusal.unknownShard]: 'there is no such shard (Raft group)',
-  [MemberRefusal.badTarget]: 'the replicas of the shard (Raft group) cannot be placed on these nodes',
+  [MemberRefusal.badTarget]:
+    'the nodes that were chosen for a shard (Raft group) are not valid: each replica needs its own active node, and the number of replicas must fit the replication factor',
   [MemberRefusal.anotherMoves]: 'another shard (Raft group) is being moved between nodes',
   [MemberRefusal.moveIsOver]:
     'this move of a shard (Raft group) between nodes has already finished, or a newer move has replaced it',
@@ -102,9 +103,9 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.notEmpty]: 'the Raft group still contains queues',
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
   [MemberRefusal.noFirstProcess]:
-    'this node runs several processes (node.processes), and the additional processes can join the cluster only while the first process is an active member',
+    'each process of a node (node.processes) joins the cluster separately, after the first process. The first process of this node has not joined, is leaving or has left: check the node with "warren cluster status"',
   [MemberRefusal.tooManyProcesses]:
-    "the node cannot add more processes (node.processes), because the cluster's remaining node numbers (internal IDs) are reserved for new nodes: the node continues with its current processes",
+    "each additional process of a node (node.processes) needs its own internal ID, and the cluster's remaining IDs are reserved for new nodes. The node's existing processes keep running",
   [MemberRefusal.badReplication]:
     'replication must be 1, 3, 5 or 7: an even number of replicas survives no more failures than the next lower odd number',
   [MemberRefusal.tooFewNodes]:
@@ -128,9 +129,9 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.partitionExists]: 'another request has already added one of these partitions to the topic',
   [Refusal.tooManyTopics]: `the cluster has reached the limit of ${topicBounds.topics} topics: delete some first`,
   [Refusal.settingsTooLarge]: `the settings of a topic are limited to ${topicBounds.settingsBytes} bytes in total: remove some`,
-  [Refusal.argumentsTooLarge]: `the arguments of all new partitions are limited to ${topicBounds.argumentsBytes} bytes in total: use fewer arguments or partitions`,
+  [Refusal.argumentsTooLarge]: `each new partition stores its own copy of the queue arguments, and the copies would exceed ${topicBounds.argumentsBytes} bytes in total. Use fewer arguments or partitions`,
   [Refusal.otherSettings]:
-    'the stream cannot become a partition of the topic, because their settings differ: give the stream and the topic the same settings first',
+    'an existing stream would become a partition of the topic, but the stream and the topic have different settings. Give both the same settings first',
   [Refusal.topicHasRecord]:
     'the request was not applied, because a cluster upgrade finished at the same time: try again',
   [Refusal.settingsChanged]: 'other clients are changing the same setting: try again',

@@ -236,9 +236,10 @@ const blockHash = (before: number, kind: number, bytes: Buffer): number =>
 
 /** Reads and checks the blocks of a snapshot, and passes each to `take`. Throws if the bytes are damaged, incomplete, or of another format or version. */
 export function* readSnapshot(reader: ByteReader, take: (block: SnapshotBlock) => void): Steps {
-  if (reader.u32() !== magic) throw new Error('not a metadata snapshot');
+  if (reader.u32() !== magic) throw new Error('the snapshot of the cluster metadata has an invalid header');
   const version = reader.u32();
-  if (version !== snapshotVersion) throw new Error(`metadata snapshot version ${version} is not known`);
+  if (version !== snapshotVersion)
+    throw new Error(`the snapshot of the cluster metadata has format version ${version}, which this node cannot read`);
   let hash: number = snapshotVersion;
   const vhosts: string[] = [];
   for (;;) {
@@ -247,7 +248,7 @@ export function* readSnapshot(reader: ByteReader, take: (block: SnapshotBlock) =
     yield* reader.until(bytes);
     const text = reader.take(bytes);
     hash = blockHash(hash, kind, text);
-    if (hash !== expected) throw new Error('metadata snapshot is damaged: a hash does not fit');
+    if (hash !== expected) throw new Error('the snapshot of the cluster metadata is damaged (checksum mismatch)');
     if (kind === BlockKind.end) break;
     const block = readBlock(kind, text, vhosts);
     if (block.kind === 'head') vhosts.push(...block.head.vhosts);
@@ -289,6 +290,6 @@ function readBlock(kind: number, text: Buffer, vhosts: readonly string[]): Snaps
     case BlockKind.topics:
       return { kind: 'topics', ...(value as TableRecords) };
     default:
-      throw new Error(`metadata snapshot has a block of unknown kind ${kind}`);
+      throw new Error(`the snapshot of the cluster metadata contains data that this node cannot read (type ${kind})`);
   }
 }

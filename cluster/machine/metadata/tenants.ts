@@ -166,13 +166,15 @@ export class Tenants {
 
   restore({ table, owner, records }: TableRecords): void {
     const into = this.#tables[table];
-    if (into === undefined) throw new Error(`snapshot holds records of an unknown table ${table}`);
+    if (into === undefined)
+      throw new Error(`the snapshot of the cluster metadata contains data that this node cannot read (table ${table})`);
     for (const record of records) into.put(owner, record);
   }
 
   restoreApplied([target, policy, operatorPolicy, version]: AppliedRow, exchanges: readonly ExchangeNode[]): void {
     const node = target > 0 ? this.#topology.queueEvenIfGone(target) : exchanges[-target];
-    if (node === undefined) throw new Error(`snapshot holds policies of nothing: ${target}`);
+    if (node === undefined)
+      throw new Error(`the cluster metadata snapshot has policies for an unknown queue or exchange (ID ${target})`);
     this.policies.assign(node, { policy, operatorPolicy, version });
   }
 

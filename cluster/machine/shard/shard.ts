@@ -423,13 +423,14 @@ export class ShardMachine implements Machine {
   }
 
   *#restore(reader: ByteReader): Steps<() => void> {
-    if (reader.u32() !== snapshotMagic) throw new Error('not a snapshot of a shard');
+    if (reader.u32() !== snapshotMagic) throw new Error("the shard's snapshot has an invalid header");
     const format = reader.u32();
-    if (format !== snapshotVersion) throw new Error(`shard snapshot version ${format} is not known`);
+    if (format !== snapshotVersion)
+      throw new Error(`the shard's snapshot has format version ${format}, which this node cannot read`);
     const version = reader.u32();
     const bounds = rulesOf(this.#versions, version, 'the snapshot');
     const shard = reader.u32();
-    if (shard !== this.shard) throw new Error(`snapshot of shard ${shard} given to shard ${this.shard}`);
+    if (shard !== this.shard) throw new Error(`the snapshot belongs to shard ${shard}, not to shard ${this.shard}`);
     const [appliedIndex, metadataVersion, ignored] = [reader.u64(), reader.u64(), reader.u64()];
     const [malformed, hash] = [reader.u64(), reader.u32()];
     const store = new QueueStore(bounds, this.#store.rescuedAt, !isVolatileGroup(shard));

@@ -161,7 +161,7 @@ export class StreamMachine implements Machine {
     if (index <= this.#appliedIndex) throw new Error(`entry ${index} was applied before`);
     if (machineVersion > this.#knownVersion)
       throw new Error(
-        `an entry needs machine version ${machineVersion}, but this node only supports versions up to ${this.#knownVersion}`,
+        `an entry needs a newer release of Warren (state-machine version ${machineVersion}; this node supports up to ${this.#knownVersion}): upgrade this node first`,
       );
     if (!this.#hasBalances && isInForce('balances', machineVersion)) this.#state.beginBalances();
     this.#version = Math.max(this.#version, machineVersion);
@@ -444,15 +444,16 @@ export class StreamMachine implements Machine {
   }
 
   *#restore(reader: ByteReader, state: State): Steps<() => void> {
-    if (reader.u32() !== snapshotMagic) throw new Error('not a snapshot of streams');
+    if (reader.u32() !== snapshotMagic) throw new Error('the snapshot of this Raft group has an invalid header');
     const format = reader.u32();
-    if (format !== snapshotVersion) throw new Error(`snapshot version ${format} of streams is not known`);
+    if (format !== snapshotVersion)
+      throw new Error(`the snapshot of this Raft group has format version ${format}, which this node cannot read`);
     const [version, group, hash] = [reader.u32(), reader.u32(), reader.u32()];
     if (version > this.#knownVersion)
       throw new Error(
-        `the snapshot needs machine version ${version}, but this node only supports versions up to ${this.#knownVersion}`,
+        `the snapshot needs a newer release of Warren (state-machine version ${version}; this node supports up to ${this.#knownVersion}): upgrade this node first`,
       );
-    if (group !== this.group) throw new Error(`snapshot of group ${group} given to group ${this.group}`);
+    if (group !== this.group) throw new Error(`the snapshot belongs to Raft group ${group}, not to ${this.group}`);
     const [appliedIndex, metadataVersion, now, malformed] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
     const pipesBytes = reader.u32();
     yield* reader.until(pipesBytes);

@@ -45,7 +45,10 @@ export class ProviderLogin {
     const url = URL.canParse(page) && page.length <= pageLengthMax ? new URL(page) : null;
     const hosts = [headers.host, headers['x-forwarded-host']];
     if (url === null || !hosts.includes(url.host) || !/^https?:$/.test(url.protocol))
-      throw new BrokerError('precondition-failed', 'the page parameter is not a URL of this web UI');
+      throw new BrokerError(
+        'precondition-failed',
+        "cannot sign in: the return address (query parameter 'page') is not a URL of this web UI. Start again from the login page. If you use a reverse proxy, check that it passes the original host in the Host or X-Forwarded-Host header",
+      );
     const { authorization } = await this.#addresses();
     const [state, verifier] = [randomBytes(16).toString('base64url'), randomBytes(32).toString('base64url')];
     const callback = new URL(`.${callbackPath}`, url.href.replace(/[?#].*$/s, '')).href;
