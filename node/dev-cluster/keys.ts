@@ -97,23 +97,23 @@ export class LaunchKeys {
   async #kill(): Promise<void> {
     const leader = await findLeader(this.#target.running());
     if (this.#ended) return;
-    if (leader === null) return this.#target.print('k: no node is a leader right now');
+    if (leader === null) return this.#target.print('k: cannot kill the leader: no node is a leader right now');
     this.#target.print(`k: kill -9 ${describe(leader)}`);
     this.#target.kill(leader.node);
   }
 
   async #partition(): Promise<void> {
     const { nodesCount } = this.#target;
-    if (nodesCount === 1) return this.#target.print('p: the cluster has only one node');
+    if (nodesCount === 1) return this.#target.print('p: cannot disconnect the leader: the cluster has only one node');
     const reachable = this.#target.running().filter(({ isolated }) => !isolated);
     const leader = await findLeader(reachable);
     if (this.#ended) return;
-    if (leader === null) return this.#target.print('p: no node is a leader right now');
+    if (leader === null) return this.#target.print('p: cannot disconnect the leader: no node is a leader right now');
     const left = reachable.length - 1;
     const quorum =
       2 * left > nodesCount
         ? ''
-        : ` There is no quorum with ${left} of ${nodesCount} nodes, so publishes are not confirmed.`;
+        : ` The rest of the cluster (${left} of ${nodesCount} nodes) has no quorum either, so no node can confirm publishes.`;
     this.#target.print(
       `p: ${describe(leader)}, is cut off from the other nodes, but not from its clients.${quorum} Press r to reconnect it`,
     );
@@ -123,7 +123,11 @@ export class LaunchKeys {
   #heal(): void {
     const isolated = this.#target.running().filter((node) => node.isolated);
     const names = isolated.map(({ config }) => config.name).join(', ');
-    this.#target.print(names === '' ? 'r: no node is cut off' : `r: ${names} can reach the other nodes again`);
+    this.#target.print(
+      names === ''
+        ? 'r: there is nothing to reconnect: no node has been disconnected with the p key'
+        : `r: ${names} can reach the other nodes again`,
+    );
     for (const node of isolated) this.#target.isolate(node, false);
   }
 }

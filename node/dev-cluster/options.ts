@@ -32,14 +32,16 @@ Runs a complete cluster on this machine until you press Ctrl-C. Nodes that crash
   --nodes 1|3|5  the number of nodes; default: 3
   --data DIR     the data directory; default: ./data
   --ephemeral    stores the data in a temporary directory that is deleted on exit
-  --port PORT    the AMQP port of the first node; default: 5672. The first node also uses these ports:
-                   HTTP            PORT+${httpPortOffset}
-                   between nodes   PORT+${peerPortOffset}
-                   MQTT            1883 by default, or PORT+16000 if you change PORT
-                   STOMP           61613 by default, or PORT+13000 if you change PORT
-                   Redis           6379 by default, or PORT+7000 if you change PORT
-                 Other ports move by the same amount as PORT: with --port 5772, Kafka uses 9192 instead of 9092.
-                 For AMQP, HTTP and traffic between nodes, the second node adds 1 to the port, the third 2, and so on.
+  --port PORT    the AMQP port of the first node; default: 5672. The first node's other ports depend on PORT:
+                                   by default   if you change PORT
+                   HTTP            ${usualPort + httpPortOffset}        PORT+${httpPortOffset}
+                   between nodes   ${usualPort + peerPortOffset}        PORT+${peerPortOffset}
+                   Kafka           9092         PORT+3420
+                   MQTT            1883         PORT+16000
+                   STOMP           61613        PORT+13000
+                   Redis           6379         PORT+7000
+                 The second node adds 1 to each of these ports, the third node adds 2, and so on.
+                 If you raise PORT by 100, any default port that is not listed here also rises by 100.
                  --port 0 picks free ports, and prefers the ports last used with this data directory.
   --json         prints the addresses as one line of JSON when the cluster is ready; other output goes to standard error
 
@@ -47,8 +49,8 @@ In a terminal, press k to kill the node that leads the most Raft groups (kill -9
 off from the other nodes, r to reconnect it, and q to quit.
 
 Use WARREN_* environment variables for other node settings; "warren node --help all" lists them. If you set a port this
-way, the first node uses that port and the other nodes use the following ports. The nodes log only warnings and errors;
-set WARREN_LOG_LEVEL=info to see more.`;
+way, the first node uses that port, and each further node adds 1 (or subtracts 1 for the TLS ports of AMQP, HTTP and
+Prometheus). The nodes log only warnings and errors; set WARREN_LOG_LEVEL=info to see more.`;
 
 export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult {
   const fail = (error: string): LaunchOptionsResult => ({ ok: false, error });

@@ -83,9 +83,9 @@ function recordNewPort(
   if (nodes.some(({ config }) => processesWithData(config.dataFolder).length > 0)) {
     const way =
       former === null
-        ? 'use the same --port as when the nodes last ran'
-        : `the nodes last ran with --port ${former}: stop any program that now uses their ports`;
-    return `--port 0: the nodes in ${dataFolder} have run with node.processes above 1, so they cannot change their ports; ${way}`;
+        ? 'Use the same --port as when the nodes last ran'
+        : `Stop any program that now uses the old ports, then start again with --port ${former}`;
+    return `--port 0 cannot pick new ports for the nodes in ${dataFolder}. The nodes have run with node.processes above 1, and their extra processes still look for the cluster at the old ports. ${way}`;
   }
   try {
     replaceFile(dataFolder, portFile, `${port}\n`);

@@ -125,8 +125,8 @@ export const connectionRules: Rules = {
   'ssl_options.fail_if_no_peer_cert': clientsMust,
   'ssl_options.depth': to('tls.clients.depth'),
   'ssl_options.versions.': version,
-  'ssl_options.crl_check': only(['false'], 'set tls.crl.file to a file with the certificate revocation lists'),
-  'ssl_options.crl_sources.': unsupported('set tls.crl.file to a file with the certificate revocation lists'),
+  'ssl_options.crl_check': only(['false'], 'to check for revoked certificates, set tls.crl.file instead'),
+  'ssl_options.crl_sources.': unsupported('put the certificate revocation lists in tls.crl.file instead'),
   'ssl_options.cert': unsupported(inFiles),
   'ssl_options.cacerts.': unsupported(inFiles),
   'ssl_options.key.': unsupported(inFiles),
@@ -146,7 +146,9 @@ export const connectionRules: Rules = {
   ranch_connection_max: unused('use max_connections to limit the number of connections'),
   consumer_max_per_channel: limit('amqp.consumers.max', '1000000'),
   channel_max_per_node: usually(['infinity'], 'Warren limits channels only per connection'),
-  'amqp1_0.': unused('AMQP 1.0 is always enabled, and the amqp.* settings configure it'),
+  'amqp1_0.': unused(
+    'Warren has no AMQP 1.0 plugin to configure, because the protocol is built in and uses the amqp.* settings. To select a vhost, a client connects with the hostname "vhost:NAME"',
+  ),
   session_max_per_connection: unused('amqp.channels.max also limits the number of sessions per connection'),
   link_max_per_session: unused('Warren limits AMQP 1.0 links per connection (amqp.links.max), not per session'),
   'amqp_client.': unused('Warren does not use the Erlang AMQP client libraries'),
@@ -179,6 +181,8 @@ export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
     [`${plugin}.num_acceptors.`]: unused(tuned),
     [`${plugin}.tcp_listen_options`]: unused(tuned),
     [`${plugin}.tcp_listen_options.`]: unused(tuned),
-    [`${plugin}.login_timeout`]: unused('amqp.handshake.milliseconds sets the login timeout for this protocol'),
+    [`${plugin}.login_timeout`]: unused(
+      `${plugin.toUpperCase()} shares its login timeout with AMQP, so set amqp.handshake.milliseconds instead`,
+    ),
   };
 }

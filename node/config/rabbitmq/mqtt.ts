@@ -62,7 +62,7 @@ export const mqttRules: Rules = {
   ),
   'mqtt.sparkplug': only(
     ['false'],
-    'MQTT clients can use Sparkplug topics (spBv1.0) in Warren without this key. The AMQP routing keys of these topics begin with spBv1/0, so change any AMQP clients that use spBv1___0',
+    "MQTT clients can use Sparkplug topics in Warren without this setting. If AMQP clients also use these topics, replace 'spBv1___0' with 'spBv1/0' in their routing keys",
   ),
   'mqtt.message_interceptors.': interceptor,
   'mqtt.retained_message_store': (value, others, rest) =>

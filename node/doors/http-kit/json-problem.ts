@@ -97,11 +97,12 @@ const needed: Readonly<Record<Place, string>> = {
 
 function describeFound(text: string, at: number, place: Place): string {
   const character = text[at];
-  if (character === undefined) return 'the end of the input inside an unclosed list or object';
+  if (character === undefined) return 'no more text: the input ends before a list or object is closed';
   const word = /^[\p{L}\p{N}_.+-]+/u.exec(text.slice(at, at + 40))?.[0] ?? [...text.slice(at, at + 2)][0]!;
   const found = `'${word === '"' ? word : JSON.stringify(word).slice(1, -1)}'`;
   if (/^(?:\/[/*]|#)/.test(text.slice(at, at + 2))) return 'a comment, which JSON does not allow';
-  if (/['`‘’“”„«»]/.test(character)) return `${found}: names and strings must be in "double quotes"`;
+  if (character === "'") return 'a single quote: names and strings must be in "double quotes"';
+  if (/[`‘’“”„«»]/.test(character)) return `${found}: names and strings must be in "double quotes"`;
   if (/^(?:True|False|None|NaN|undefined|yes|no|on|off)$/.test(word))
     return `${found}: a value must be true, false, null, a number, a string, a list or an object`;
   return `${found} ${needed[place]}`;

@@ -160,7 +160,7 @@ export class Authentication {
       );
     // Browsers always name the host.
     if (!this.#loopbackUsers.includes(user) || headers.host === undefined || isLocalName(headers)) return;
-    const text = `user '${user}' may sign in only from the node's own machine, using localhost, an IP address or the machine's host name`;
+    const text = `user '${user}' may sign in only from the node's own machine, and the host in the URL must be localhost, an IP address or the machine's host name`;
     throw new BrokerError('access-refused', text);
   }
 

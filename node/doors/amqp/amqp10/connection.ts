@@ -245,7 +245,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     else if (stage !== 'closing')
       throw new ProtocolError(
         'illegal-state',
-        `${kind} is not expected ${stage === 'running' ? `on channel ${channel}, which has no session` : `during the handshake, at the ${stage} step`}`,
+        `the '${kind}' frame is not expected ${stage === 'running' ? `on channel ${channel}, which has no session` : `during the '${stage}' step of the handshake`}`,
       );
     else if (kind === 'close' && !this.#owesClose) this.#setStage('closed');
   }

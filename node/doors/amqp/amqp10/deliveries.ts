@@ -113,7 +113,7 @@ function settlementOf(state: Fields | null): Settlement | null {
   if (state.kind === 'rejected') return 'discard';
   if (state.kind !== 'modified')
     throw invalidField(
-      `the state in the disposition frame is ${state.kind}, which is not an outcome such as accepted or rejected`,
+      `the state in the disposition frame is '${state.kind}', but must be an outcome such as 'accepted' or 'rejected'`,
     );
   const isFailed = state.flag(0, 'delivery-failed');
   if (state.flag(1, 'undeliverable-here')) return isFailed ? 'abandon' : 'decline';

@@ -46,7 +46,7 @@ const full = rejected(
 const unknown = rejected(
   new ProtocolError(
     'internal-error',
-    'either a queue has no quorum, or the message is too large for a stream. A queue without a quorum may still have stored the message',
+    'either a queue has no quorum, or the message is too large for a stream. If a queue has no quorum, Warren cannot tell whether the queue stored the message, so sending the message again can create a duplicate',
     {
       reason: symbol('unavailable'),
     },

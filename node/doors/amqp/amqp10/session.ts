@@ -107,7 +107,7 @@ export class Session implements LinkHost, ChannelEvents {
     } else
       throw new ProtocolError(
         'illegal-state',
-        `the ${fields.kind} frame is not expected on channel ${this.#channel}, which already has a session`,
+        `the '${fields.kind}' frame is not expected on channel ${this.#channel}, which already has a session`,
       );
   }
 
@@ -188,7 +188,7 @@ export class Session implements LinkHost, ChannelEvents {
     const terminus = readComposite(attach.value(Attach[side]) ?? composite(side), `the ${side} in the attach frame`);
     if (terminus.kind === 'coordinator' && !link.isOutgoing) return this.transactions.attachCoordinator(link, attach);
     if (terminus.kind !== side)
-      throw invalidField(`the ${side} in the attach frame has the wrong type ${terminus.kind}`);
+      throw invalidField(`the ${side} field of the attach frame must have the type '${side}', not '${terminus.kind}'`);
     if (terminus.text(0, 'address') === managementAddress) return this.#pairOf(link.name).attach(link, attach);
     if (!link.isOutgoing) return attachPublisher(link, attach, terminus, this.transactions, this.#outcomes);
     const consumer = new Consumer(link, attach, this.#deliveries, this.#consumers);

@@ -152,7 +152,9 @@ export class Transactions implements Participant {
     const answer = (outcome: Value) => this.#host.settle(id, id, outcome);
     if (request.kind === 'declare') return answer(this.#declare(link, request));
     if (request.kind !== 'discharge')
-      throw invalidField(`the coordinator accepts only declare and discharge, not ${request.kind}`);
+      throw invalidField(
+        `a message to the transaction coordinator must have the type 'declare' or 'discharge', not '${request.kind}'`,
+      );
     const fails = request.flag(1, 'fail');
     const transaction = this.#take(request.binary(0, 'txn-id')?.toString('latin1') ?? '');
     if (transaction.unfinished.size > 0)

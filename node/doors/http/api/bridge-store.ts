@@ -174,7 +174,7 @@ export class BridgeStore {
     const user = named === undefined ? self : named;
     if (user === undefined)
       throw badRequest(
-        `${what}.user is missing, and '${author.user}' is not a user stored in the cluster, so the ${component} cannot run as that user. An administrator must set this field to an existing user`,
+        `${what}.user is missing. By default the ${component} runs as the user who defines it, but you are signed in as '${author.user}', who is not a user stored in the cluster. An administrator must set this field to an existing user`,
       );
     if (user !== self && !isAdministrator)
       throw new BrokerError(

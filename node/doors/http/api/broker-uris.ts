@@ -91,7 +91,9 @@ function restore(uri: string, at: number, what: string, kept: readonly string[] 
   const found = candidates.find((one) => hideIn(one) === uri);
   if (found !== undefined) return found;
   const why = typeof kept === 'string' ? kept : 'the URI has changed';
-  throw new Unsupported(`${what} has the placeholder ${hidden} as its password, but ${why}: enter the actual password`);
+  throw new Unsupported(
+    `${what} has the placeholder '${hidden}' as its password, but ${why}: enter the actual password`,
+  );
 }
 
 /** Returns why nodes would not connect to one of these checked URIs, beginning with the field's name; or null. `isOwn`: as in `Remote`. */

@@ -206,7 +206,7 @@ function readTarget(given: unknown): Target {
   const words: Readonly<Record<string, Target>> = { earliest: 'first', first: 'first', latest: 'next', next: 'next' };
   const text = typeof given === 'string' || typeof given === 'number' ? `${given}` : '';
   if (Object.hasOwn(words, text)) return words[text]!;
-  const what = `to is ${JSON.stringify(given)}`;
+  const what = `the field 'to' is ${JSON.stringify(given)}`;
   if (/^-\d+$/.test(text))
     throw badRequest(`${what}, but a negative offset is ambiguous: use latest, earliest or an absolute offset`);
   return readPlace(text, what, 'earliest, latest');
@@ -272,7 +272,7 @@ async function moveGroup(
       checkOffset(
         target,
         moves.reduce((end, { offset }) => Math.max(end, offset), 0),
-        `to is ${target}`,
+        `the field 'to' is ${target}`,
       );
     const rows = moves.map(({ topic: of, place, before: old, offset }) => ({
       topic: of,

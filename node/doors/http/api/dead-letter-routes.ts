@@ -57,7 +57,7 @@ const moveBody = f.object({
 const redriveBody = f.object({
   to: f.nullish(
     f.about(
-      f.nonEmpty('must be the name of a queue'),
+      f.nonEmpty('(the destination field) must be the name of a queue'),
       'The destination queue for all messages. By default, each dead letter is sent back to its source queue.',
     ),
   ),

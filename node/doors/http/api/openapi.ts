@@ -72,11 +72,8 @@ function convert(schemas: readonly Schema[]) {
 function operationOf({ method, path, description, access: { who } }: DescribedRoute, jsonOf: JsonOf) {
   const words = path.replace(/^\/(api\/)?/, '').split('/');
   const needs = who === 'user' ? 'permissions in the virtual host' : `the tag \`${who}\``;
-  const others = description.otherForms?.parameters.map((name) => `\`${name}\``).join(', ');
-  const also =
-    others === undefined
-      ? ''
-      : ` Also accepts the query parameters ${others}, which change the format of the response.`;
+  const others = description.otherForms?.parameters.map((name) => `\`?${name}\``).join(', ');
+  const also = others === undefined ? '' : ` You can change the format of the response with ${others} in the query.`;
   return {
     summary: withoutLinks(description.about),
     ...(who === 'anybody' ? { security: [] } : { description: `Requires ${needs}.${also}` }),

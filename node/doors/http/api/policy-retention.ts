@@ -70,7 +70,8 @@ export async function fallbackProblem(
       topics.find(vhost, name)?.id === id
         ? `First set the retention that you want on topic '${name}' in vhost '${vhost}' (warren topics change)`
         : `First create a separate policy for the stream in vhost '${vhost}' (warren policies set)`;
-    return `stream '${stream.name}' would fall back from policy '${before.name}' to ${limit}. The stream would then keep less data than it does under the policy, so records could be deleted. ${advice}`;
+    const ofTopic = topic.isPartitioned ? ` (a partition of topic '${name}')` : '';
+    return `policy '${before.name}' would no longer set the retention of stream '${stream.name}'${ofTopic}. The stream would fall back to the limit that it has without a policy, ${limit}, which is lower, so records could be deleted. ${advice}`;
   }
   return null;
 }

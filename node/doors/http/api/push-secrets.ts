@@ -37,7 +37,7 @@ export function restoreSecrets(value: Description, stored: PushDefinition | stri
   const restore: Replace = (secret, field, find) => {
     if (secret !== hidden) return secret;
     const refuse = (why: string): never => {
-      throw new Unsupported(`${what}.${field} is the placeholder ${hidden}, but ${why}: enter the actual secret`);
+      throw new Unsupported(`${what}.${field} is the placeholder '${hidden}', but ${why}: enter the actual secret`);
     };
     if (typeof stored === 'string') return refuse(stored);
     // Otherwise the author could have the secrets sent to any server.

@@ -29,7 +29,7 @@ export function schemaRoutes({ admin }: Context, registry?: SchemaRegistry): Rou
     if (!registry.hasVhosts && !seesEveryVhost(metadata, principal))
       throw new BrokerError(
         'access-refused',
-        `user '${principal.user}' may not read the schema registry, because the registry may also contain schemas of other virtual hosts: to allow access, add '${vhost}' to schema.registry.vhosts`,
+        `user '${principal.user}' may not read the schema registry, because the registry may contain schemas of vhosts that the user cannot see. To let users of vhost '${vhost}' read the registry, add that vhost to the setting schema.registry.vhosts`,
       );
     return ok(await registry.fetchSchema(Number(id)));
   };

@@ -197,16 +197,16 @@ export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBro
   if (from === null && to === null && limit === 'never') {
     // Such a source has a queue with a generated name, and such a destination routes by each message's subject.
     if ('src-address' in definition && 'src-exchange' in local)
-      return undetectableLoop('src', 'an exchange or a topic');
+      return undetectableLoop('src', 'an exchange or topic address');
     if ('dest-address' in definition && 'dest-exchange' in local && !('dest-exchange-key' in local))
-      return undetectableLoop('dest', 'an exchange without a routing key');
+      return undetectableLoop('dest', 'an exchange address that has no routing key');
   }
   const problem = loopProblem(local);
   return 'dest-address' in definition ? problem && `dest-address ${loopAdvice}` : problem;
 }
 
 const undetectableLoop = (side: 'src' | 'dest', what: string): string =>
-  `${side}-address refers to ${what}. The source and the destination are both in this cluster, so messages might loop, and Warren could not detect a loop through such an address. Set ${side}-protocol to amqp091, and use ${side}-exchange instead`;
+  `${side}-address cannot be ${what} when the source and the destination are both in this cluster. If the messages came back to the source, Warren could not detect a loop through this kind of AMQP 1.0 address. Set ${side}-protocol to amqp091, and use ${side}-exchange instead`;
 
 const loopAdvice =
   'leads back to the source, so messages would loop forever: choose another destination, or set src-delete-after';

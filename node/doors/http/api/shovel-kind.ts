@@ -162,7 +162,7 @@ function queueMisfit(metadata: MetadataView, field: string, end: QueueEnd, isOwn
   const typed = (table: Arguments | null) =>
     JSON.parse(JSON.stringify({ 'x-queue-type': queue?.arguments['x-queue-type'] ?? 'classic', ...table }));
   if (isOwn && queue !== undefined && !isDeepStrictEqual(typed(queue.arguments), typed(end.arguments)))
-    return `${field}-args: the shovel has already created its internal queue with the arguments ${JSON.stringify(argumentsAsJson(queue.arguments))}, which cannot be changed; use the same arguments, or delete the shovel and add it again`;
+    return `${field}-args: the shovel has already created its internal queue, which collects the messages from the source exchange, with the arguments ${JSON.stringify(argumentsAsJson(queue.arguments))}. These arguments cannot be changed: use the same arguments, or delete the shovel and add it again`;
   if (queue !== undefined)
     return queue.exclusive === null ? null : `${field}: '${name}' is exclusive to a connection; choose another queue`;
   if (metadata.topics.inPartitions(vhost, name) !== undefined)

@@ -55,7 +55,7 @@ export function transactionRoutes({ admin }: Context): Route[] {
       'transactions/:vhost/abort',
       {
         about:
-          'Aborts an open Kafka transaction as if it had timed out. Returns 400 if the transaction is already committing or aborting, or if the `number` in the request is not the number of the current transaction. Returns 404 if the transactional ID has no transaction.',
+          'Aborts an open Kafka transaction as if it had timed out. Identify the transaction by the `id` and `number` that `GET /api/transactions` shows for it. Returns 400 if the transaction is already committing or aborting, or if the current transaction of that ID has a different `number`. Returns 404 if the transactional ID has no transaction.',
         body: abortBody,
         answers: whenDone,
       },

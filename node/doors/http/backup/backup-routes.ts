@@ -134,7 +134,7 @@ export function backupRoutes(context: Context): Route[] {
           ...answersBytes.answerHeaders,
           'warren-next': 'The offset at which the next request should start.',
           'warren-lost':
-            'Present if records are lost: no node has the records from `from` up to the offset in `warren-next`.',
+            'Present if records are lost: no node has the records that start at the requested offset (`?from`) and end before the offset in `warren-next`.',
         },
       },
       async (request, { backup }) => {

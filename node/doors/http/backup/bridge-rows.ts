@@ -68,7 +68,7 @@ export async function restoreBridge({ admin, bridges }: Context, by: Author, row
   const { metadata, restoring } = admin;
   const { vhost, component, name, definition: saved, positions = {} } = row;
   if (saved === null)
-    return `the backup has no definition for this ${component}, so you must create the ${component} again. The definition could not be backed up: either the ${component} ran as a user who had been deleted, or the definition was encrypted with a different cluster secret`;
+    return `its definition is not in the backup, so create the ${component} again. When the backup was made, either the ${component}'s user no longer existed, or the cluster could not decrypt the definition because cluster.secret had changed`;
   if (metadata.access.user(`${saved.user}`) === undefined) return `there is no user '${saved.user}'`;
   const source = localSource(metadata, termsOf(component, saved));
   const streamUid = saved['stream-uid'] === row.sourceUid ? source?.uid : undefined;

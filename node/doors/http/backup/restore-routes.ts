@@ -57,7 +57,10 @@ const offsetsBody = f.exactObject({
 const groupBody = f.exactObject({ vhost: f.shortText, group: f.text });
 const ageBody = f.exactObject({
   vhost: f.shortText,
-  stream: f.about(f.shortText, 'Selects the topic to change: the name of any stream that is one of its partitions.'),
+  stream: f.about(
+    f.shortText,
+    'The name of a stream. If the stream is a partition, such as `orders-0`, the change applies to its whole topic.',
+  ),
   milliseconds: f.about(f.wholeNumber(-1), 'The retention time in milliseconds. -1 means no limit.'),
 });
 
@@ -176,7 +179,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           ...target,
           after: f.about(
             f.digits(15),
-            'The position in the backup at which the data in this request starts. For a queue, this is the number of messages that come before the data. For a stream, this is the offset of the previous record plus 1.',
+            'Where this request continues the restore. For a queue, this is the number of messages in the backup that come before the first message of this request. For a stream, this is the offset of the last record of the previous request, plus 1.',
           ),
         },
         content: { 'application/octet-stream': null },
@@ -236,7 +239,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'restore/max-age',
       {
         about:
-          "Sets a topic's retention time, but never shortens it: if any partition already keeps records longer, nothing changes. Requires no permissions in the topic's virtual host.",
+          "Raises a topic's retention time to `milliseconds`. If any partition already has a longer retention time than that, nothing changes. The `administrator` tag is enough: the user needs no permissions in the topic's virtual host.",
         body: ageBody,
         answers: whenDone,
       },

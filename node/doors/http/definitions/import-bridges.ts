@@ -64,7 +64,7 @@ export class BridgePlan {
     const bridge = { vhost, component, name };
     const present = admin.metadata.parameters.parameter(vhost, component, name);
     if (item.inactive === true || (present !== undefined && isDeepStrictEqual(present.value, value)))
-      return `${component} '${name}' is inactive and cannot be imported: define it again. Either the user that the ${component} ran as was deleted, or its definition was stored by an earlier release, or its definition was encrypted with a different cluster secret`;
+      return `${component} '${name}' was inactive when the file was exported, so you must define it again. A ${component} becomes inactive if its user is deleted, or if the cluster cannot read the ${component}'s definition (because cluster.secret was changed, or an older release stored the definition)`;
     const isPush = component === pushComponent;
     if (isPush && (!isObject(value) || (value.queue ?? value.url) === undefined))
       throw new Unsupported(`${what}.value is not a valid push: it must have a queue and a url`);

@@ -50,7 +50,7 @@ export class MqttPlan {
     const { source, destination, routing_key: key } = item;
     if (isFromWarren || source !== subscribersExchange || typeof key !== 'string') return [item];
     this.#isFromRabbit ||= exporter === 'RabbitMQ';
-    const label = `'${key}' to '${destination}' in vhost '${vhost}'`;
+    const label = `'${key}' (bound to '${destination}' in vhost '${vhost}')`;
     const own = sparkplugKeyOf(key);
     if (own !== key) this.#sparkplug.push(label);
     // Each dot of the key may be a dot in a topic, and `*` now also matches a level that has dots.
@@ -63,15 +63,15 @@ export class MqttPlan {
     const warnings: string[] = [];
     if (this.#sparkplug.length > 0)
       warnings.push(
-        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. The imported Sparkplug bindings of amq.topic do not match these keys, so the import added a copy of each binding, with a key that starts with spBv1/0 instead of spBv1.0, for example. The original bindings are: ${named(this.#sparkplug)}`,
+        `in Warren, Sparkplug routing keys have a slash in the version number, as in 'spBv1/0.GROUP.NDATA.NODE'. The Sparkplug bindings of amq.topic in the file would not match such keys, so the import also added a copy of each binding with the slash. These binding keys were copied: ${named(this.#sparkplug)}`,
       );
     const bindings =
       this.#ambiguous.length > 0
-        ? `. Also check the following bindings of amq.topic. If a dot in a binding key stands for a dot in the MQTT topic, replace that dot with /: ${named(this.#ambiguous)}`
+        ? `. Binding keys of amq.topic need the same '/' in place of these dots, so check the following keys: ${named(this.#ambiguous)}`
         : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
-        `a dot in an MQTT topic does not separate words in Warren. The dot becomes / in the routing key: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If your MQTT topics contain dots, write each of these dots as [./] in topic permissions. AMQP publishers must write each of these dots as / in their routing keys${bindings}`,
+        `if your MQTT topics contain dots, their routing keys are different in Warren. Warren swaps dots and slashes, so the topic 'devices/10.0.0.1' has the routing key 'devices.10/0/0/1'. In topic permissions, write each dot of an MQTT topic as '[./]', which matches a dot or a slash. AMQP publishers must write each of these dots as '/' in their routing keys${bindings}`,
       );
     return warnings;
   }

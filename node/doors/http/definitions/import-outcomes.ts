@@ -96,10 +96,10 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       const setting = stricterSetting(after, before, meant);
       if (setting === undefined) continue;
       const advice = isForeign
-        ? `The stream is currently a partition of topic '${name}', but the file does not list the stream as a partition of that topic: unbind the stream from the topic first`
-        : `An import keeps the existing policies and topic settings that the file does not mention, and one of them would cause this lower limit. Either set ${setting} for topic '${name}' in the file, or first raise the limit in the cluster. To find the limit, check the cluster's policies and the topic's settings, including its defaults`;
+        ? `The stream would get this limit because it is a partition of topic '${name}' in the cluster, although not in the file. Unbind the stream from the topic first`
+        : `This limit comes from a policy, topic setting or topic default that is already in the cluster and that the file does not replace. Either set ${setting} for topic '${name}' in the file, or first raise the limit in the cluster`;
       problems.push(
-        `${what}: stream '${stream.name}' in vhost '${vhost}' would get ${setting}=${settingsOf(after)[setting]}. This limit is lower than both the stream's current limit and the limit that the file gives the stream, so records could be deleted. ${advice}`,
+        `${what}: the import would lower the retention of stream '${stream.name}' in vhost '${vhost}' to ${setting}=${settingsOf(after)[setting]}, which is less than the file specifies, so records could be deleted. ${advice}`,
       );
       break;
     }
@@ -115,7 +115,7 @@ export function displacedProblems({ settings, partitions }: Planned): string[] {
       limited.add(keyOf(vhost, wanted.name));
   return partitions.displaced.flatMap(({ item: { vhost, what, wanted }, number }) =>
     limited.has(keyOf(vhost, wanted.source))
-      ? `${what}: stream '${wanted.destination.name}' cannot become partition ${number} of topic '${wanted.source}', so the stream would not get the topic's retention settings. An existing binding already uses this partition number or this stream. Remove the existing binding first, or remove this binding from the file`
+      ? `${what}: this binding cannot make stream '${wanted.destination.name}' partition ${number} of topic '${wanted.source}', because an existing binding already uses that partition number or that stream. Outside the topic, the stream would not get the retention that the file specifies. Remove the existing binding first, or remove this binding from the file`
       : [],
   );
 }
@@ -127,7 +127,7 @@ export function markProblems(metadata: MetadataView, plan: PlannedStreams, turns
     const isOfKafka = plan.partitions.joiningByTopic.get(keyOf(vhost, name))?.[0]?.isOfKafka;
     if (isOfKafka !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
     if (metadata.topics.inPartitions(vhost, name) !== undefined) return [];
-    return `${what}: the existing exchange '${name}' has a different ${ofKafkaArgument} argument than in the file. This argument selects the default retention of topic '${name}', so the topic would not get the retention that the file specifies: delete the exchange first`;
+    return `${what}: topic '${name}' would use the existing exchange '${name}', whose ${ofKafkaArgument} argument differs from the one in the file. This argument decides whether the topic has Kafka's default retention, so the topic would not get the retention that the file specifies: delete the exchange first`;
   };
   return flatMapInTurns(plan.exchanges, problemOf, turns);
 }

@@ -202,7 +202,7 @@ export class TopicPlan {
     const found = topics.find(vhost, name);
     // Without records a name has one set of settings, and the topic in partitions owns it.
     if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || file.hidesStream(vhost, name)))
-      return `stream '${name}' has the same name as a topic, and the cluster is being upgraded. The stream cannot have its own settings until the upgrade is finished ("warren upgrade finish")`;
+      return `this item has settings for stream '${name}', but a partitioned topic has the same name. While the cluster is being upgraded, Warren can store settings for only one of the two, the topic. Import the item again after "warren upgrade finish"`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
       partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),
@@ -210,7 +210,7 @@ export class TopicPlan {
         topics.retention(uid) === undefined ? file.makesStream(vhost, name) : topics.partitionOf(uid) === undefined,
       none: false,
     };
-    return isThere[owner] ? null : `there is no topic '${name}' for these settings`;
+    return isThere[owner] ? null : `this item contains topic settings, but there is no topic '${name}'`;
   }
 
   #readInOnePiece(vhost: string, item: Given, what: string, name: string, settings: TopicSettings): void {

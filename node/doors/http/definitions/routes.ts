@@ -14,7 +14,7 @@ const exportQuery = {
   ...secretsQuery,
   whole: f.about(
     f.queryFlag,
-    'If true, also exports non-durable exchanges, and exports each MQTT session queue with its current `x-expires` value instead of the declared value.',
+    'If true, also exports non-durable exchanges. In addition, the `x-expires` of each MQTT session queue is the session expiry that applies now, which the client may have changed since the queue was declared.',
   ),
 };
 

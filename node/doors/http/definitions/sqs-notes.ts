@@ -96,7 +96,10 @@ export class NotesImport {
     const own = { ...command, value: { uid: queue.uid, notes: JSON.parse(notes) } };
     // The uid can have more digits.
     if (tenantCommandProblem(own) === null) return own;
-    this.#warn(queue, 'the latest changes to its SQS attributes and tags, which are too large');
+    this.#warn(
+      queue,
+      'the SQS attributes and tags that were set after the queue was created, because they exceed the size limit. Compare its attributes and tags with those in the file, and set the ones that you need again',
+    );
     return null;
   }
 
@@ -118,15 +121,13 @@ export class NotesImport {
     const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
     this.#warn(
       queue,
-      `${fits ? 'its RedrivePolicy' : 'its SQS attributes and tags'}, because the dead-letter queue's ARN in the RedrivePolicy refers to a deleted account or has an unrecognized format`,
+      `${fits ? 'its RedrivePolicy' : 'its SQS attributes and tags'}, because the dead-letter queue's ARN in the RedrivePolicy has an unrecognized format or contains the account ID of a deleted vhost. Set ${fits ? 'the RedrivePolicy' : 'the attributes and tags'} again`,
     );
     return fits ? rest : '{}';
   }
 
   #warn({ vhost, name }: QueueName, what: string): void {
-    this.#warnings.push(
-      `queue '${name}' in vhost '${vhost}' was imported without ${what}: set the missing values again`,
-    );
+    this.#warnings.push(`queue '${name}' in vhost '${vhost}' was imported without ${what}`);
   }
 }
 
