@@ -67,7 +67,7 @@ export type RestoreSite = Shape<typeof RestoreSite>;
 export const RestoreState = v.object({
   state: about(
     v.picklist(['absent', 'free', 'taken', 'restoring', 'open']),
-    'The restore state. `taken` means that the queue or stream contains messages that are not from this backup. `open` applies only to a stream, and means that its restore has finished.',
+    'The restore state of the queue or stream. `absent`: it does not exist. `free`: it is empty, and its restore has not started. `taken`: it contains messages that are not from this backup. `restoring`: its restore has started. `open` (streams only): its restore has finished, and the stream is open for normal use.',
   ),
   position: about(
     integer,
@@ -78,11 +78,11 @@ export const RestoreState = v.object({
   run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
   rival: about(
     v.nullable(text),
-    'Null unless another restore into this queue or stream is unfinished. In that case, the backup that the other restore uses.',
+    'If another restore into this queue or stream is still in progress or was interrupted, the backup that the other restore uses. Otherwise null.',
   ),
   has_readers: about(
     flag,
-    'True if the stream has consumers, not counting Kafka and Redis clients. Always false once records have been restored into the stream.',
+    'True if the stream has consumers but has not received any records yet, restored or published. Kafka and Redis clients do not count as consumers.',
   ),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });

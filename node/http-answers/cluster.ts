@@ -2,7 +2,7 @@
 
 import * as v from 'valibot';
 import { Counts, MissingNode } from './common.ts';
-import { about, flag, integer, isoTime, number, open, optional, type Shape, text, texts, time } from './parts.ts';
+import { about, flag, integer, isoTime, number, open, optional, type Shape, text, texts } from './parts.ts';
 import { QueueTotals } from './queues.ts';
 
 export const Listener = v.object({ node: text, protocol: text, ip_address: text, port: integer });
@@ -72,7 +72,7 @@ export const Finding = v.object({
   severity: v.picklist(['critical', 'warning']),
   kind: about(text, 'The rule that detected the problem.'),
   object: v.object({ kind: text, name: text, ...optional({ vhost: text, node: text, topic: text }) }),
-  since: time,
+  since: about(integer, 'The time when the problem began, in milliseconds since the Unix epoch.'),
   text,
   cause: text,
   hint: about(text, 'The suggested action.'),
@@ -154,7 +154,7 @@ export const FeatureFlag = v.object({
 export type FeatureFlag = Shape<typeof FeatureFlag>;
 
 const member = { node: integer, name: text, state: text, up: flag, peer: text };
-const voters = about(v.array(integer), 'A list of node numbers.');
+const nodeNumbers = v.array(integer);
 
 export const ClusterView = about(
   open(
@@ -186,10 +186,10 @@ export const ClusterView = about(
       placements: v.array(
         v.object({
           group: integer,
-          voters,
+          voters: about(nodeNumbers, 'The numbers of the nodes that hold a voting replica of this Raft group.'),
           target: about(
-            v.nullable(voters),
-            'While replicas are being moved, the nodes that will hold the replicas afterward. Otherwise null.',
+            v.nullable(nodeNumbers),
+            'While replicas are being moved, the numbers of the nodes that will hold the replicas afterward. Otherwise null.',
           ),
           leader: about(integer, "The leader's node number. 0 means that no leader is known."),
         }),

@@ -9,7 +9,7 @@ const limits = v.record(text, integer);
 const accounts = v.optional(
   about(
     table,
-    "For an SQS queue. In Warren, the AWS account ID in an ARN stands for a virtual host. Each key of this object is an account ID in the queue's ARNs, and the value is that virtual host. Null means the queue's own virtual host.",
+    "Maps AWS account IDs to virtual hosts, because Warren uses the account ID in an ARN to identify a virtual host. Only SQS queues have this field. The keys are the account IDs of the queue and of its dead-letter queue. Each value is the name of a virtual host, or null for the queue's own virtual host.",
   ),
 );
 

@@ -7,7 +7,8 @@ import { Queue, Retention } from './queues.ts';
 const known = v.nullable(integer);
 const protocol = v.picklist(['kafka', 'amqp', 'redis']);
 const settings = v.record(text, text);
-const lagMax = 'The lag. A partition without a committed offset is counted from its first record.';
+const lagMax =
+  'The upper bound of the total lag across all partitions. Unlike `lag`, it also counts all records of the partitions that have no committed offset.';
 
 export const ListedTopic = v.object({
   name: text,

@@ -69,7 +69,7 @@ const activeMqForms: readonly (readonly [types: string, form: RegExp, problem: s
   [
     'queue topic',
     /,/,
-    'lists several destinations: use one destination at a time. In STOMP, you can also give each destination its own prefix, as in /queue/a,/queue/b',
+    'lists several destinations: use only one. A list works only in STOMP, in the form /queue/a,/queue/b',
     true,
   ],
   [
@@ -145,7 +145,9 @@ export function readAddress(text: string, stated: DestinationType | null, names:
   const found = activeMqForms.find(([types, form]) => types.includes(isQueue ? 'queue' : 'topic') && form.test(rest));
   if (found !== undefined) {
     const literal = isQueue ? 'declare the queue first' : `write /exchange/${topicExchange}/KEY`;
-    return found[3] ? `${found[2]}. If the name is meant literally, ${literal}` : found[2];
+    return found[3]
+      ? `${found[2]}. To use a ${isQueue ? 'queue' : 'topic'} with exactly this name, ${literal}`
+      : found[2];
   }
   // Artemis would deliver to the topic's subscribers, and RabbitMQ and ActiveMQ Classic would create a queue.
   if (prefix === '' && type === null && names.isBound(key!))

@@ -115,7 +115,7 @@ export class AmqpSource {
       method: (method) => this.#method(method),
       keeps: (bodyBytes) => bodyBytes <= bodyBytesMax,
       message: (message) => this.#add(message),
-      broken: (what) => this.#fail(new Error(`the broker sent ${what}`)),
+      broken: (what) => this.#fail(new Error(`the source broker sent ${what}`)),
     });
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => {
@@ -281,7 +281,8 @@ export class AmqpSource {
     else if (method.kind === 'basic.cancel-ok') {
       this.#consumer = null;
       this.#owed = 0;
-    } else if (method.kind === 'basic.cancel') this.#fail(new Error('the broker cancelled the consumer'));
+    } else if (method.kind === 'basic.cancel')
+      this.#fail(new Error("the source broker cancelled the migration's consumer, which interrupted the move"));
     else if (method.kind === 'connection.close' || method.kind === 'channel.close') {
       if (method.kind === 'connection.close') this.#send({ kind: 'connection.close-ok' });
       this.#fail(new SourceRefusal(method.replyCode, method.replyText));
@@ -291,7 +292,7 @@ export class AmqpSource {
   #add({ tag, payload, propertiesStart, bodyStart, bodyBytes }: Received): void {
     if (!this.#isChannelOpen || this.#error !== null) return;
     if (bodyBytes > bodyBytesMax)
-      return this.#fail(new Error(`the broker sent a message that is too large (${bodyBytes} bytes)`));
+      return this.#fail(new Error(`the source broker sent a message that is too large (${bodyBytes} bytes)`));
     if (--this.#owed === 0) this.#cancel();
     const [key, properties] = [payload.subarray(0, propertiesStart), payload.subarray(propertiesStart, bodyStart)];
     this.#deliveries.push({ tag, key, properties, body: [payload.subarray(bodyStart)], bodyBytes });

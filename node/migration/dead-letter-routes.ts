@@ -84,20 +84,23 @@ export class DeadLetterRoutes {
     const { name, type } = exchange;
     if (name === '') return null;
     const own = here.#exchanges.get(name);
-    if (own === undefined) return 'it does not exist on Warren';
-    if (own.type !== type) return `its type is '${own.type}' on Warren, but '${type}' on the source broker`;
+    if (own === undefined) return 'that exchange exists only on the source broker';
+    if (own.type !== type)
+      return `that exchange has the type '${own.type}' on Warren, but the type '${type}' on the source broker`;
     const lesser = lesserKindOf(exchange, own);
     if (lesser !== null) return lesser;
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
-      return `alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but '${alternate}' on the source broker. The exchange's policy on Warren is ${shownSetting(own.policy || undefined)}`;
+      return `alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but is ${shownSetting(alternate)} on the source broker. On Warren, the exchange has ${own.policy ? `the policy '${own.policy}'` : 'no policy'}`;
     // Exclusive queues are not migrated, and an MQTT client that has moved changes its own subscriptions.
     const bindings = (this.#bindings.get(name) ?? []).filter(
       (one) => !bindsSession(one) && (one.destination_type !== 'queue' || !this.queues.get(one.destination)?.exclusive),
     );
     const owns = { bindings: here.#bindings.get(name) ?? [] };
     const [missing] = missingDefinitions({ bindings }, owns, undefined).bindings as readonly BindingRow[];
-    return missing === undefined ? null : `its binding to '${missing.destination}' does not exist on Warren`;
+    return missing === undefined
+      ? null
+      : `a binding from exchange '${name}' to '${missing.destination}' is missing on Warren`;
   }
 
   #alternateOf({ arguments: declared, policy }: ExchangeRow): string | undefined {

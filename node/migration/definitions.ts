@@ -156,8 +156,8 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
     add(
-      `may read from exchange '${value['src-exchange']}' through a server-named queue (amq.gen-…). That queue is imported too, but has no consumer in Warren`,
-      'Delete that queue after the migration.',
+      `reads from exchange '${value['src-exchange']}', and might use a server-named queue (amq.gen-…) to do so. Such a queue is imported too, but the shovel's copy in Warren does not consume from it`,
+      'If Warren has that queue, delete it after the migration.',
     );
   return notes;
 }
@@ -176,7 +176,7 @@ export function whyPaused(bridge: Item): string | null {
   const what = `${component} '${name}'${vhost === '/' ? '' : ` in vhost '${vhost}'`} stays paused`;
   if (Object(value).paused === true) return null;
   if (isCounting(bridge))
-    return `${what}, because it would count the messages for src-delete-after from zero again, and could move too many`;
+    return `${what}, because it deletes itself after a number of messages (src-delete-after). If you resume the shovel, it counts from zero again and could move too many messages`;
   return isRemote(bridge)
     ? `${what}, because it connects to another broker: resume the ${component} only if it no longer runs in the old cluster`
     : null;

@@ -71,7 +71,7 @@ export function differencesOf(definitions: Definitions): Note[] {
   if (delaying.length > 0)
     notes.push({
       what: `A delayed message can be migrated only after its delay has ended. These exchanges may hold delayed messages: ${named(delaying.map(labelOf))}`,
-      step: 'Keep RabbitMQ and the migration running until the last delayed message is due. For a RabbitMQ cluster, add --from-nodes.',
+      step: 'Keep RabbitMQ and the migration running until the last delayed message is due. If RabbitMQ has several nodes, list the management API addresses of all nodes in --from-nodes.',
     });
   return notes;
 }

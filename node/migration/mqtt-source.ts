@@ -41,6 +41,14 @@ export async function* readRetained(
   }
 }
 
+/** By CONNACK code, in MQTT 3.1.1 and MQTT 5. */
+const loginErrors: Readonly<Record<number, string>> = {
+  4: 'bad user name or password',
+  5: 'not authorized',
+  134: 'bad user name or password',
+  135: 'not authorized',
+};
+
 interface Client {
   send(packet: Packet): void;
   next(): Promise<Packet>;
@@ -59,7 +67,7 @@ async function open(
   const packets = on(reader, 'packet');
   const fail = (error: Error) => reader.listenerCount('error') > 0 && reader.emit('error', error);
   socket.on('data', (bytes: Buffer) => reader.parse(bytes)).on('error', fail);
-  socket.on('close', () => fail(new Error('the broker closed the MQTT connection: see its log')));
+  socket.on('close', () => fail(new Error('the source broker closed the MQTT connection: see its log')));
   const client: Client = {
     send: (packet) => void socket.write(generate(packet, { protocolVersion })),
     async next() {
@@ -77,7 +85,10 @@ async function open(
     client.send({ cmd: 'connect', protocolVersion, clientId, clean: true, keepalive: 0, username, password });
     const answer = await client.next();
     const code = answer.cmd === 'connack' ? (answer.reasonCode ?? answer.returnCode) : undefined;
-    if (code !== 0) throw new Error(`the broker rejected the MQTT login of '${username}' with code ${code}`);
+    if (code !== 0)
+      throw new Error(
+        `the source broker rejected the MQTT login of user '${address.user}' (${loginErrors[code ?? 0] ?? `CONNACK code ${code}`})`,
+      );
     return client;
   } catch (error) {
     client.close();
@@ -95,7 +106,8 @@ async function read(client: Client, topics: readonly string[]): Promise<Retained
     if (packet.cmd === 'unsuback') return messages;
     if (packet.cmd === 'suback') {
       at = packet.messageId! - 1;
-      if (Number(packet.granted[0]) >= 0x80) throw new Error(`the broker rejected a subscription to '${topics[at]}'`);
+      if (Number(packet.granted[0]) >= 0x80)
+        throw new Error(`the source broker rejected a subscription to '${topics[at]}'`);
     } else if (packet.cmd === 'publish') {
       if (packet.qos > 0) client.send({ cmd: 'puback', messageId: packet.messageId! });
       // The other messages are being published right now.

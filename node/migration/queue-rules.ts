@@ -58,7 +58,7 @@ export const deadLetterTargetOf = (queue: QueueRow) => ({
 
 export const hasDeadLetters = (queue: QueueRow): boolean => deadLetterTargetOf(queue).exchange !== undefined;
 
-export const shownSetting = (text: string | undefined): string => (text === undefined ? 'not set' : `'${text}'`);
+export const shownSetting = (text: string | undefined): string => (text === undefined ? 'not set' : `set to '${text}'`);
 
 const hasSingleConsumer = (queue: QueueRow): boolean => valuesOf(queue, 'single-active-consumer').includes(true);
 
@@ -91,7 +91,7 @@ const lesserKinds: Readonly<Record<string, (queue: QueueRow) => boolean>> = {
 /** Describes a kind that a queue or exchange has only in this cluster, and by which consumers could miss messages; or returns null. */
 export function lesserKindOf(there: QueueRow, here: QueueRow): string | null {
   const [kind] = Object.entries(lesserKinds).find(([, is]) => is(here) && !is(there)) ?? [];
-  return kind === undefined ? null : `it is ${kind} on Warren, unlike on the source broker`;
+  return kind === undefined ? null : `'${here.name}' is ${kind} on Warren, unlike on the source broker`;
 }
 
 export const isPolicyKnown = (queue: QueueRow): boolean =>
@@ -111,7 +111,7 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLette
   }
   const age = valuesOf(here, 'max-age').find((own) => !valuesOf(there, 'max-age').includes(own));
   if (here.type === 'stream' && age !== undefined)
-    return `max-age is '${age}' on Warren, but different or not set on the source broker`;
+    return `max-age of stream '${here.name}' is '${age}' on Warren, but is different or not set on the source broker`;
   const canOverflow = !isLengthSafe && lengthSettings.some((setting) => Number.isFinite(limitOf(here, setting)));
   const isAtLeastOnce = hasDeadLetters(there) && textOf(there, 'dead-letter-strategy') === 'at-least-once';
   const mustBeEqual = {
@@ -125,7 +125,7 @@ export function stricterSettingOf(there: QueueRow, here: QueueRow, getsDeadLette
     const usual = setting === 'overflow' ? 'drop-head' : undefined;
     const [own, other] = [here, there].map((queue) => textOf(queue, setting) ?? usual);
     if (counts && own !== other)
-      return `${setting} is ${shownSetting(own)} on Warren, but ${shownSetting(other)} on the source broker`;
+      return `${setting} is ${shownSetting(own)} on Warren, but is ${shownSetting(other)} on the source broker`;
   }
   return null;
 }
@@ -151,8 +151,10 @@ export function obstacleOf(queue: QueueRow, consumers: number): string | null {
     return 'the queue has consumers on the source broker: its messages will move after the last consumer stops';
   // A cancelled consumer may still return older messages. A quorum queue counts it as a consumer until then, and the list has late numbers for that type.
   if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0)
-    return 'a client of the source broker has older unacked messages: the remaining messages will move after the client settles them';
-  return isPolicyKnown(queue) ? null : "the source broker's management API does not report the queue's policy";
+    return 'not moved yet, because a client of the source broker has older unacked messages. The move continues after the client acknowledges or rejects those older messages';
+  return isPolicyKnown(queue)
+    ? null
+    : "not moved yet, because the source broker's management API does not report the settings of the queue's policy. The migration needs these settings to check that no messages can be lost";
 }
 
 /** Returns how many failures the migration may cause for one message. The rest of the limit is for failures that the message had before. */

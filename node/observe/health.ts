@@ -74,7 +74,7 @@ export function healthOf(
     const lack = lackOf(group);
     const elsewhere = damagedOn.length === 0 ? '' : `; also damaged on ${nodeList(damagedOn)}`;
     if (typeof halted === 'string' && typeof waitsFor === 'string')
-      reasons.push(`${name} is halted: ${halted}; the rebuild will start automatically, but ${waitsFor}${elsewhere}`);
+      reasons.push(`${name} is halted: ${halted}; the automatic rebuild is waiting, because ${waitsFor}${elsewhere}`);
     else if (typeof halted === 'string') {
       const remedy = http === null ? '' : `; to rebuild it, run: ${rebuildCommand(name, http)}`;
       reasons.push(`${name} is halted: ${halted}${remedy}`);

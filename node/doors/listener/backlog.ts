@@ -115,10 +115,10 @@ export class Backlog<Request extends { readonly heldBytes: number }> {
     const { assemblyBytesMax, lingerMilliseconds } = this.#service.options;
     const bytes = this.#bytes + connectionBytes;
     if (this.#service.leavingBytes + bytes > assemblyBytesMax)
-      return giveUp(`too much data from disconnected clients is waiting to be processed (${setting})`);
+      return giveUp(`too much data from closed connections is waiting to be processed (${setting})`);
     this.#service.leavingBytes += this.#leavingBytes = bytes;
     this.#linger = this.#host.after(lingerMilliseconds, () =>
-      giveUp('they were not processed in time (publish.deadline.milliseconds)'),
+      giveUp('they were not processed in time after the connection closed (publish.deadline.milliseconds)'),
     );
   }
 

@@ -512,7 +512,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // The successor waits only so long, and the will must come before it.
     if (this.isAlive)
       this.after(this.service.options.takeoverMilliseconds / 2, () =>
-        this.#giveUp('the client reconnected, and the time to process them (half of takeover.milliseconds) ran out'),
+        this.#giveUp('they were not processed in time after the client reconnected (half of takeover.milliseconds)'),
       );
   }
 
@@ -551,7 +551,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const { last } = this.#backlog;
     if (last?.first === PacketType.DISCONNECT << 4 && (last.bytes[0] ?? Reason.success) === Reason.success)
       this.#endWill(null);
-    this.#close(new BrokerError('resource-error', `dropped the remaining packets from a disconnected client: ${why}`));
+    this.#close(new BrokerError('resource-error', `dropped the last packets that the client sent, because ${why}`));
   }
 
   #stopTraffic(): void {

@@ -190,7 +190,7 @@ function problemOfSteps(calls: readonly Call[]): string | null {
   const read = new Set<string>();
   for (const { requests, reads = [], empties = [] } of calls) {
     if (requests.some(({ kind }) => kind === 'expire' || kind === 'persist'))
-      return "a transaction with stream commands cannot change a key's expiry, and streams cannot expire. To remove old stream entries, use MAXLEN or MINID instead";
+      return 'a transaction that uses a stream cannot set or remove the expiry of any key. Streams cannot expire, so use MAXLEN or MINID to remove old entries';
     if (requests.some(({ kind }) => !besideStreams.has(kind)))
       return 'stream commands and list commands cannot be in the same transaction';
     const emptied = empties.find((key) => read.has(key));

@@ -562,7 +562,7 @@ export class RedisConnection
     this.#leaving.add(this);
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>
       this.#abort(
-        new BrokerError('resource-error', `dropped the remaining commands from a disconnected client: ${why}`),
+        new BrokerError('resource-error', `dropped the last commands that the client sent, because ${why}`),
       ),
     );
     this.login.lists?.leave();

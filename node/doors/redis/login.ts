@@ -145,13 +145,13 @@ export class Login implements ClientLogin {
     if (database >= databaseCount && keySuffix !== '')
       return new BrokerError(
         'not-allowed',
-        `the selected database ${database} does not exist for user '${principal.user}': send SELECT 0, then log in again`,
+        `this connection selected database ${database} earlier, but user '${principal.user}' cannot use it. A database above ${databaseCount - 1} requires access to a vhost that is named after its number. Send SELECT 0, then log in again`,
       );
     const hidden = vhost === home ? null : this.#owner.host.broker.queueOfDatabase(home, database);
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `database ${database} maps to vhost '${vhost}', but already has keys in vhost '${home}', such as queue '${hidden}'. Warren does not open the database, because clients would no longer see these keys. To keep the keys, delete vhost '${vhost}'. To use vhost '${vhost}', delete the keys from vhost '${home}'`,
+        `cannot open database ${database}: its keys are stored in vhost '${home}', for example in queue '${hidden}'. A vhost named '${vhost}' now replaces this database, which would hide those keys. Either delete vhost '${vhost}' to keep using the keys, or delete the keys from vhost '${home}' to use vhost '${vhost}'`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

@@ -114,7 +114,7 @@ export class Senders {
 
 function unknownSender(signature: Signature | null): SqsError {
   const wayOut =
-    "Sign the request with a Warren user's access key (create one with POST /api/users/NAME/access-keys). Only programs on the node's own machine can send requests without a valid key. They must connect to localhost or an IP address, without a proxy, and the user 'guest' must still have its initial password.";
+    "Sign the request with a Warren user's access key (create one with POST /api/users/NAME/access-keys). A request without a valid key runs as the user 'guest', and works only while 'guest' has its initial password. Such a request must come from the node's own machine, without a proxy, to an address such as localhost or 127.0.0.1.";
   if (signature === null) return new SqsError('AccessDeniedException', `The request is not signed. ${wayOut}`);
   return new SqsError('UnrecognizedClientException', `The access key in the request is not recognized. ${wayOut}`);
 }

@@ -529,7 +529,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#deliveries.close();
     if (!this.#backlog.hasUnparsed) this.#reader.stop();
     this.#backlog.leave('stomp.assembly.bytes.max', (why) =>
-      this.lost(new BrokerError('resource-error', `dropped the remaining frames from a disconnected client: ${why}`)),
+      this.lost(new BrokerError('resource-error', `dropped the last frames that the client sent, because ${why}`)),
     );
     this.#proceed();
   }

@@ -80,7 +80,7 @@ function destinationOf(text: string, stated: DestinationType | null, names: Know
   if (prefix === '' && stated === 'topic' && names.hasQueue(key!))
     throw wrongDestination(
       text,
-      'is a topic according to this frame (MULTICAST), but a queue with that name exists: use the destination /topic/NAME in every client that sends or subscribes to the topic',
+      "is ambiguous: the frame's headers ask for a topic (with the routing type MULTICAST or a subscription name), but a queue with that name exists. Use the destination /topic/NAME in every client that sends or subscribes to the topic",
     );
   if (kind === 'temporary') return { ...address, key: text };
   return { ...address, kind: kind !== 'exchange' && key === directReplyTo ? 'temporary' : kind, key: key ?? '' };

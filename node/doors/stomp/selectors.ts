@@ -24,7 +24,8 @@ export function selectorIn(
     throw unavailable(local, ': to skip the messages that you send, mark them with a header and use a selector');
   const text = headers.get('selector')?.trim();
   if (!text) return {};
-  if (flagIn(headers, 'browser')) throw unavailable('selector', ' for a browser: filter its messages in the client');
+  if (flagIn(headers, 'browser'))
+    throw unavailable('selector', ' when browsing a queue (browser:true): filter the messages in the client');
   const exchanges = destinations.filter(({ kind }) => kind === 'exchange');
   if (exchanges.some(({ exchange }) => exchange !== subscribersExchange))
     throw unavailable('selector', ' for this destination: selectors work only on queues and /topic/ destinations');

@@ -169,7 +169,7 @@ export class Subscriptions {
       throw invalid(
         'destination',
         headers.get('destination')!,
-        'a subscription name makes a subscription durable only if the destination is a topic. This destination is not a topic: add the header durable:true',
+        'it must be a topic, because the frame has a durable subscription name. For a durable subscription to a destination that is not a topic, add the header durable:true',
       );
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
@@ -194,7 +194,7 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
       const text =
-        'the user does not have permission to declare a queue for this subscription. The subscription needs its own queue because the connection already has too many subscriptions with overlapping topics (stomp.overlap.max)';
+        'this connection has too many topic subscriptions that can match the same message (stomp.overlap.max), so the new subscription needs its own queue. The user does not have permission to declare that queue: grant the permission, or use fewer such subscriptions';
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -272,7 +272,7 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. To change the subscription, reconnect. This connection cannot change it, because the connection earlier had to wait for a durable subscription that was in use`;
+      const text = `the durable subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. Warren did not change it: this connection has waited for another connection to release a durable subscription, so this SUBSCRIBE may be out of date. To change the subscription, reconnect and subscribe again`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));
@@ -298,7 +298,7 @@ export class Subscriptions {
     const client = this.#client;
     const { kind, key } = destination!;
     if (other !== undefined || (kind !== 'queue' && kind !== 'existing'))
-      throw invalid('destination', text, 'a browser must specify exactly one queue');
+      throw invalid('destination', text, 'it must be exactly one queue when browsing (browser:true)');
     const { service } = client;
     const { browsedMax, subscriberBytesMax } = service.options;
     if (this.#deliveries.isStopped || (kind === 'queue' && !client.subscriber.hasQueue(key)))
@@ -330,7 +330,11 @@ export class Subscriptions {
     const known = this.temporaryQueue(name);
     if (known !== undefined) return then(known);
     if (this.#running.has(name))
-      throw invalid('reply-to', name, 'a subscription to a different destination already uses that id');
+      throw invalid(
+        'reply-to',
+        name,
+        "another subscription already has that value as its id. Warren needs the value as the id of the reply queue's subscription: change 'reply-to' or the other subscription's id",
+      );
     const subscription = this.#deliveries.open(name, name, 'auto', false);
     this.#running.set(name, { subscription, text: name, queue: null, isChosen: false });
     this.#attachTemporary(subscription, name, consumerTerms(noHeaders, 0), () => {

@@ -12,7 +12,7 @@ export class Fields {
   readonly #values: readonly Value[];
 
   constructor(kind: string, list: Value) {
-    if (!Array.isArray(list)) throw new DecodeError(`${kind} must be a list, but is of type ${typeOf(list)}`);
+    if (!Array.isArray(list)) throw new DecodeError(`'${kind}' must be a list, but is of type ${typeOf(list)}`);
     this.kind = kind;
     this.#values = list;
   }
@@ -62,6 +62,6 @@ export class Fields {
   }
 
   #wrong(name: string, rule: string): never {
-    throw new DecodeError(`the field ${name} of ${this.kind} must be ${rule}`);
+    throw new DecodeError(`the field '${name}' of '${this.kind}' must be ${rule}`);
   }
 }

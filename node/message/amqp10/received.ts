@@ -74,7 +74,9 @@ export class ReceivedMessage implements Parts {
         if (isBody(section)) this.#takeBody(section, bytes, at, valueAt, decoder.at, framing);
         else this.#take(section, decoder, at, valueAt);
       } catch (error) {
-        throw error instanceof DecodeError ? new DecodeError(`section ${nameOf(section)}: ${error.message}`) : error;
+        throw error instanceof DecodeError
+          ? new DecodeError(`in the '${nameOf(section)}' section, ${error.message}`)
+          : error;
       }
     }
     this.valueCount = valuesMax - decoder.itemsLeft;
@@ -105,7 +107,7 @@ export class ReceivedMessage implements Parts {
   #takeBody(section: number, bytes: Buffer, at: number, valueAt: number, end: number, framing: Buffer[]): void {
     const code = bytes[valueAt]!;
     if (section === Section.data && !isBinary(code) && code !== nullCode)
-      throw new DecodeError('it must be a binary value');
+      throw new DecodeError('the content must be a binary value');
     const isPlain = section !== Section.sequence && (isBinary(code) || isString(code) || code === nullCode);
     const bodyAt = isPlain ? valueAt + (code === nullCode ? 1 : code < 0xb0 ? 2 : sizeBytesMax) : at;
     if (isPlain) framing.push(bytes.subarray(at, bodyAt));
@@ -141,11 +143,11 @@ function checkOrder(last: number, section: number): void {
   if (section < 0) throw new DecodeError('the message contains data that is not a valid section');
   const mayRepeat = section === Section.data || section === Section.sequence;
   if (section === last ? !mayRepeat : section < last || (isBody(section) && isBody(last)))
-    throw new DecodeError(`section ${nameOf(section)} must not follow section ${nameOf(last)}`);
+    throw new DecodeError(`the '${nameOf(section)}' section must not follow the '${nameOf(last)}' section`);
 }
 
 function mapIn(value: Value): readonly Entry[] {
   const entries = value === null ? none : entriesOf(value);
-  if (entries === undefined) throw new DecodeError(`it must be a map, but is of type ${typeOf(value)}`);
+  if (entries === undefined) throw new DecodeError(`the content must be a map, but is of type ${typeOf(value)}`);
   return entries;
 }

@@ -91,7 +91,8 @@ export function selectorOfErlang(text: string): string {
       if (isSign(after.meaning, ',')) break;
       if (!isSign(after.meaning, parent.closer)) throw new FilterError(after.at, `expected ',' or '${parent.closer}'`);
       const closed = parent.closer === '}' ? closeTuple(parent.terms) : closeList(parent.terms);
-      if (closed === undefined) throw new FilterError(parent.at, 'expected a selector operator with its operands');
+      if (closed === undefined)
+        throw new FilterError(parent.at, "expected a selector operator and its operands, as in {'not',true}");
       term = closed;
       open.pop();
     }

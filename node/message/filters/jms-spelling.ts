@@ -35,7 +35,8 @@ const spell = (name: string) =>
     [/(?:"[^"]*")+/y, (text) => application(unquote(text))],
     [
       /['"]/y,
-      (text) => `this ${text} is not closed; to include the closing character in a string or name, write it twice`,
+      (text) =>
+        `this ${text === '"' ? 'double' : 'single'} quote is not closed; to include a quote in a string or name, write the quote twice`,
     ],
     [/--/y, () => 'end this comment (--) with a line feed; if you meant two minus signs, put a space between them'],
     [/!=/y, () => 'write <> for !='],

@@ -51,7 +51,7 @@ const units = {
   fields: 'field references; use IN to compare one field with several values',
   pairs: 'comparisons of two properties with = or <>; use fewer',
   searches:
-    'substring searches in LIKE patterns; use fewer or shorter patterns. In each pattern, every 32 bytes between the first % and the last % count as one search',
+    "substring searches in LIKE patterns; use fewer or shorter patterns. A pattern such as '%red%' counts as one search, and a long pattern can count as several",
 } as const;
 
 /** The problem of an operand that does not have this type. A field may have any type. */

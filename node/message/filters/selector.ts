@@ -79,7 +79,8 @@ export function jmsSelector(text: string, limits: SelectorLimits): Selector | st
 export function erlangSelector(text: string, limits: SelectorLimits): Selector | string {
   const excess = findExcess('compiled selector', Buffer.byteLength(text), erlangGrowthMax * limits.bytesMax);
   if (excess !== undefined || text.trim() === '') return excess ?? everything;
-  return catchProblem('compiled selector', () => compile('decompiled selector', selectorOfErlang(text), limits));
+  const language = "'rjms_erlang_selector' (the JMS client's selector as an Erlang term)";
+  return catchProblem(language, () => compile('decompiled selector', selectorOfErlang(text), limits));
 }
 
 function compile(language: string, whole: string, limits: SelectorLimits): Selector | string {

@@ -20,7 +20,8 @@ export const sqlSpelling = createSpelling<Scalar>([
   [/[a-z]\w*/iy, readWord],
   [
     /['"[]/y,
-    (text) => `this ${text} is not closed; to include the closing character in a string or name, write it twice`,
+    (text) =>
+      `this ${text === '[' ? 'bracket' : 'quote'} is not closed; to include ${text === '[' ? 'a closing bracket in a name' : 'a quote in a string or name'}, write it twice`,
   ],
   [
     /./suy,

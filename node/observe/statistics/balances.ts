@@ -132,8 +132,8 @@ function findingOfLoss(loss: QueueLoss, vhost: string, metadata: Metadata): Find
     kind: 'queue-destroys-messages',
     object: { kind: 'queue', name, vhost },
     since: firstAt,
-    text: `Queue ${name} destroyed ${count(total, 'message')} that no consumer had processed`,
-    cause: reasons.map((reason) => `${removed[reason]} ${lossTexts[reason]!.cause}`).join(', '),
+    text: `Warren discarded ${count(total, 'unprocessed message')} from queue '${name}'`,
+    cause: reasons.map((reason) => `${count(removed[reason], 'message')} ${lossTexts[reason]!.cause}`).join(', '),
     hint: hintFor(loss, reasons[0]!, metadata),
   };
 }

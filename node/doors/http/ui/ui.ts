@@ -194,7 +194,7 @@ export class Ui {
     if (paths.length === 0 || paths.length > pathsMax)
       throw new BrokerError(
         'precondition-failed',
-        `a request for live updates must have 1 to ${pathsMax} paths, but this request has ${paths.length}`,
+        `a request for live updates must have 1 to ${pathsMax} 'path' parameters, one for each API path to watch, but this request has ${paths.length}`,
       );
     const wrong = paths.find((path) => !livePath.test(path));
     if (wrong !== undefined)

@@ -103,7 +103,7 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
     errorMessage:
-      'the user or virtual host is over its rate limit: produce more slowly. Warren cannot delay this batch, because too many throttled batches from producers that have since disconnected are still waiting to be stored',
+      'the batch was not stored, because the user or virtual host is over its rate limit: produce more slowly. Warren normally delays such a batch, but too many delayed batches from disconnected producers are already waiting',
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,

@@ -84,7 +84,7 @@ export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, 
     await whenWritable(client);
     if (call.takesEntries && client.hasHungUp && !call.steps?.planned?.hasResults)
       throw new Refusal(
-        'ERR no entries were read, because the client closed the connection: wait for the replies before closing',
+        'ERR no entries were read, because the client has closed its sending side of the connection: wait for the replies before closing',
       );
     return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });

@@ -89,7 +89,11 @@ export class SnsService {
     const [topic, token] = [topics.nameInArn('TopicArn', textIn(input, 'TopicArn')), textIn(input, 'Token')];
     const opened = topic === null ? null : (findByToken(this.#context, topic, token)?.opened ?? null);
     if (topic === null || opened === null) {
-      await this.#entrance.failed('', remoteAddress, 'Amazon SNS: no subscription has this token');
+      await this.#entrance.failed(
+        '',
+        remoteAddress,
+        'Amazon SNS: a request to confirm a subscription has an unknown token, which counts as a failed login',
+      );
       throw invalidParameter('Token');
     }
     const principal = { user: opened.definition.user, uid: opened.userUid, tags: [] };

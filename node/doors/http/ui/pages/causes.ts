@@ -41,7 +41,7 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch, isOnly
   const consumers: Known<number> = queue.consumers;
   if (isDown(queue)) return unavailable(queue);
   const grows = isGrowing(growth) ? `Growing by ${perSecond(growth)}` : null;
-  if (isOnlyPushed(queue)) return bridged(ready + held, grows, 'pushes', 'pushed');
+  if (isOnlyPushed(queue)) return bridged(ready + held, grows, 'HTTP push deliveries', 'pushed');
   if (isOnlyShovelled) return bridged(ready + held, grows, 'shovels', 'shoveled');
   // Clients that pop or get messages are no consumers.
   if (consumers === 0 && outRate) {

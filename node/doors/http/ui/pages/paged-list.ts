@@ -45,7 +45,7 @@ export function PagedList<Row>({
   const shown = answer?.status === 200 ? answer.body : null;
   return html`<section data-page=${list}>
     <div class="head"><h1>${title}</h1><div class="tools">${buttons}</div></div>
-    <div class="tools"><input type="search" placeholder=${`${filter}  ( / )`} aria-label=${filter} value=${name}
+    <div class="tools"><input type="search" placeholder=${`${filter} (press /)`} aria-label=${filter} value=${name}
         onInput=${(event: InputEvent) => setQuery({ name: (event.target as HTMLInputElement).value, page: null })} />
       <${VhostChoice} vhosts=${vhosts} chosen=${vhost} />${!isByName && steady.sortAgain}</div>
     ${answer !== null && shown === null && html`<p class="panel pad" role="alert">${(answer.body as { reason?: string }).reason}</p>`}

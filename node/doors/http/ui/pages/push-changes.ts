@@ -25,7 +25,7 @@ export const pushButtons = (push: Push) => [
 ];
 
 const moreHelp =
-  'JSON, such as {"timeout": 60, "rate": 5, "headers": {"authorization": "Bearer …"}}. "timeout" is in seconds, and "rate" is the maximum requests per second. Other fields: "keys" (signing keys), "batch" (maximum messages per request, if the format is lambda), "retry-min" and "retry-max" (retry delays in seconds), and "user" (whose permissions apply). For streams and SNS subscriptions: "tries" (delivery attempts) and "dead-letter-queue". For streams only: "offset" (where to start reading).';
+  'JSON, such as {"timeout": 60, "rate": 5, "headers": {"authorization": "Bearer …"}}. "timeout" is in seconds, and "rate" is the maximum requests per second. For the other fields, such as signing keys, retry delays and the dead-letter queue, see "Push definitions and request formats" in the Warren manual.';
 
 function fieldsOf({
   queue = '',

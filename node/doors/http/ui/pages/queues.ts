@@ -44,7 +44,7 @@ export function QueuesPage({ route: { query } }: { route: Route }) {
     ${!isAll && html`<button class="btn small" onClick=${showAll}>Show all</button>`}`;
   return html`<section data-page="queues">
     <div class="head"><h1>Queues</h1><button class="btn" onClick=${() => declareQueue(vhost ?? '/', vhosts)}>Create queue…</button></div>
-    <div class="tools"><input type="search" placeholder="Filter by queue name  ( / )" aria-label="Filter by queue name" value=${name}
+    <div class="tools"><input type="search" placeholder="Filter by queue name (press /)" aria-label="Filter by queue name" value=${name}
         onInput=${(event: InputEvent) => setQuery({ name: (event.target as HTMLInputElement).value, page: null })} />
       <div class="seg" role="group" aria-label="Filter by state">${choices.map(
         ([choice, title]) =>
