@@ -65,7 +65,7 @@ async function awaitEvent(peer: Peer, emitter: EventEmitter, event: string, mill
 function listen({ connection, signal }: Peer, { onEnd, onNonsense }: Publishing | Consuming): void {
   signal.addEventListener('abort', onEnd);
   for (const event of ['protocol_error', 'error'])
-    connection.prependListener(event, ({ message }) => onNonsense(`rhea rejected a frame: ${message}`));
+    connection.prependListener(event, ({ message }) => onNonsense(`got an invalid AMQP 1.0 frame: ${message}`));
 }
 
 const addressOf = (queue: string, exchange = ''): string =>
@@ -106,7 +106,8 @@ async function consume(peer: Peer, consuming: Consuming): Promise<Subscription> 
   const receiver = peer.connection.open_receiver(options);
   const subscription = new DrainingLink(peer, receiver, consuming);
   await awaitEvent(peer, receiver, 'receiver_open');
-  if (!receiver.source?.address) throw new Error(`the broker rejected a link from ${options.source}`);
+  if (!receiver.source?.address)
+    throw new Error(`the broker did not let an AMQP 1.0 consumer attach to the queue "${consuming.queue}"`);
   return subscription;
 }
 
@@ -138,7 +139,7 @@ class DrainingLink implements Subscription {
   /** A drain that got no answer during a fault is still pending here, and is reported. */
   async cancel(): Promise<void> {
     if (!this.#receiver.drain) this.#grant(true);
-    const timer = setTimeout(this.#consuming.onNonsense, answerMillisecondsMax, 'a drain request got no response');
+    const timer = setTimeout(this.#consuming.onNonsense, answerMillisecondsMax, 'got no response to its drain request');
     await awaitEvent(this.#peer, this.#receiver, 'receiver_drained').finally(() => clearTimeout(timer));
   }
 
@@ -156,7 +157,7 @@ class DrainingLink implements Subscription {
 
   #receive({ message, delivery }: EventContext): void {
     if (this.#credit > 0) this.#credit--;
-    else this.#consuming.onNonsense('a message arrived without link credit, or after a drain had completed');
+    else this.#consuming.onNonsense('got a message without link credit, or after a drain had completed');
     this.#consuming.onMessage({
       id: String(message!.message_id),
       body: message!.body?.content ?? Buffer.alloc(0),

@@ -29,11 +29,13 @@ export function startBroadcastLoad(topic: string, nodes: readonly TargetNode[]):
       const violations = signal?.aborted === true ? [] : clients.judge.violations();
       clients.stop();
       const [unserved] = clients.unserved;
-      const problem = isAnswered ? null : 'a broadcast was not acknowledged';
+      const problem = isAnswered
+        ? null
+        : 'the broker did not acknowledge a message that a test client published to a topic (--features broadcasts)';
       const incomplete =
         unserved === undefined
           ? problem
-          : `${unserved} could not be checked: it received no publish acknowledgement and no message`;
+          : `the test client "${unserved}" could not be checked: the broker never acknowledged a publish from it or delivered a message to it`;
       return { unanswered: 0, leftovers: [], incomplete, violations };
     },
     async remove() {},

@@ -43,14 +43,14 @@ export class GroupJudge {
       this.#report(
         'back',
         place,
-        `was resumed by ${member} at offset ${offset}, although offset ${committed} had been committed`,
+        `is a partition that the consumer "${member}" resumed at offset ${offset}, although its group had committed offset ${committed}`,
       );
     const seen = this.#seen[partition]!;
     if (offset > seen)
       this.#report(
         'lost',
         place,
-        `was resumed by ${member} at offset ${offset}, which skips offset ${seen}: no member had received that record`,
+        `is a partition that the consumer "${member}" resumed at offset ${offset}, although no consumer in its group had received offset ${seen}`,
       );
     this.#seen[partition] = Math.max(seen, offset + 1);
   }

@@ -49,7 +49,7 @@ export class HttpConsumer {
       }
     } catch (error) {
       const code = error instanceof WarrenError ? error.code : 'no code';
-      history.nonsense(channel, `a receive failed: ${code}, ${(error as Error).message}`);
+      history.nonsense(channel, `could not receive messages: ${code}, ${(error as Error).message}`);
     }
     history.end(channel, false);
   }

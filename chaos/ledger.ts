@@ -130,9 +130,7 @@ export function readContent(path: string): LedgerContent {
     const value = parse(line);
     if (about === null) {
       if (value?.ledger !== format)
-        throw new Error(
-          `${path} is not a ledger, or has a format that this version cannot read (a ledger is the client event log of a chaos run)`,
-        );
+        throw new Error(`${path} is not a ledger, or has a format that this version cannot read`);
       about = value as About;
       return;
     }
@@ -151,7 +149,7 @@ export function judgeLedger(path: string, say: (text: string) => void = console.
   try {
     content = readContent(path);
   } catch (error) {
-    say(`cannot check the ledger: ${(error as Error).message}`);
+    say(`cannot check the ledger (the client event log of a chaos run): ${(error as Error).message}`);
     return 2;
   }
   const { about, events, isClosed, isTorn } = content;
@@ -226,14 +224,15 @@ function damageOf(line: Line | null, events: readonly HistoryEvent[]): string | 
   if (kind === 'closed')
     return line.events === events.length ? null : `reports ${line.events} events, but the file has ${events.length}`;
   if (typeof kind !== 'string' || !Object.hasOwn(fields, kind)) return 'has an unknown kind';
-  if (typeof line.at !== 'number') return `(${kind}) has no time`;
+  const isEvent = `is an event of kind "${kind}"`;
+  if (typeof line.at !== 'number') return `${isEvent} without a time`;
   for (const [name, type] of Object.entries(fields[kind as HistoryEvent['kind']])) {
-    if (typeof line[name] !== type || line[name] === null) return `(${kind}) has no ${name}`;
+    if (typeof line[name] !== type || line[name] === null) return `${isEvent} without a valid "${name}" field`;
   }
   for (const name of places) {
     const place = line[name];
     if (typeof place === 'number' && events[place]?.kind !== name)
-      return `(${kind}) does not refer to an earlier ${name} event`;
+      return `${isEvent} that does not refer to an earlier "${name}" event`;
   }
   return null;
 }

@@ -12,7 +12,7 @@ import { judgeLedger } from './ledger.ts';
 import { type ChaosOptions, chaosHelp, parseChaosFlags, replayOf, seedMax, withoutPassword } from './options.ts';
 import { overheadSeconds, planRun } from './plan.ts';
 import { writeReports } from './report/index.ts';
-import { counted, machinesPartOf, sumsOf } from './report/words.ts';
+import { abilityWords, counted, machinesPartOf, sumsOf } from './report/words.ts';
 import { exitCodeOf, runChaos } from './run.ts';
 import { scenarios } from './scenarios/index.ts';
 import { openTarget } from './targets/index.ts';
@@ -98,11 +98,12 @@ function listOf(): string {
   const width = Math.max(...scenarios.map(({ name }) => name.length)) + 2;
   return scenarios
     .map(({ name, says, needs, nodesMin, stallMillisecondsMax }) => {
+      const actions = needs.map((need) => abilityWords[need]).join(' and to ');
       const notes = [
-        ...(needs.length > 0 ? [`needs ${needs.join(', ')}`] : []),
-        ...(nodesMin > 1 ? [`${nodesMin} nodes`] : []),
+        ...(needs.length > 0 ? [`needs a --target that allows the test to ${actions}`] : []),
+        ...(nodesMin > 1 ? [`at least ${nodesMin} nodes`] : []),
       ];
-      if (stallMillisecondsMax !== null) notes.push(`goal: no stall over ${stallMillisecondsMax} ms`);
+      if (stallMillisecondsMax !== null) notes.push(`goal: confirms stall for at most ${stallMillisecondsMax} ms`);
       return `${name.padEnd(width)}${says}${notes.length === 0 ? '' : `\n${' '.repeat(width)}(${notes.join('; ')})`}`;
     })
     .join('\n');
@@ -140,10 +141,10 @@ export function summaryOf(report: ChaosReport, machine: Machine): string[] {
     ...(unchecked === 0
       ? []
       : [`${unchecked} confirmed messages were not checked, because their queues were not drained`]),
-    ...inconclusive.map(({ name, reason }) => `${name}: inconclusive: ${reason.split('\n', 1)[0]}`),
+    ...inconclusive.map(({ name, reason }) => `scenario "${name}" was inconclusive: ${reason.split('\n', 1)[0]}`),
     ...missed.map(
       (one) =>
-        `${one.name}: stalled for ${Math.round(one.longestStallMilliseconds)} ms, longer than the goal of ${one.stallMillisecondsMax} ms` +
+        `in scenario "${one.name}", confirms stalled for ${Math.round(one.longestStallMilliseconds)} ms, longer than the goal of ${one.stallMillisecondsMax} ms` +
         (machinesPartOf(one) === '' ? '' : `; ${machinesPartOf(one)}`),
     ),
   ];

@@ -102,7 +102,7 @@ export class MqttClient {
     const reader = parser();
     reader.on('packet', (packet) => socket.writable && this.#take(packet));
     reader.on('error', ({ message }: Error) => {
-      this.#session.nonsense(`a packet is malformed: ${message}`);
+      this.#session.nonsense(`got a malformed packet: ${message}`);
       socket.destroy();
     });
     // The loop below notices the end.
@@ -138,7 +138,8 @@ export class MqttClient {
     }
     if (packet.cmd !== 'connack') this.#session.nonsense(`got ${packet.cmd} before CONNACK`);
     if (packet.cmd !== 'connack' || packet.returnCode !== 0) return this.drop();
-    if (this.#opened > 0 && !packet.sessionPresent) this.#session.nonsense('the broker lost the persistent session');
+    if (this.#opened > 0 && !packet.sessionPresent)
+      this.#session.nonsense('reconnected and found that the broker had lost its persistent session');
     this.#opened++;
     this.#isOpen = true;
     this.#session.opened(this.#node);

@@ -63,20 +63,28 @@ delivered out of order, delivered without being published, or delivered again af
   --nodes 1|3|5      the number of nodes in a local cluster; default: ${defaults.nodes}, or more if a scenario needs more
   --rate N|full      the total publish rate in messages per second; default: ${defaults.rate}. A scenario is limited to
                      two million events, because all events are kept in memory for the check
-  --protocol LIST    the client protocol: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. You can list
-                     several protocols, except kafka, to run them concurrently. kafka and mqtt need --target local
+  --protocol LIST    the client protocol: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. List several
+                     protocols to run them concurrently. kafka must run alone. kafka and mqtt need --target local
   --qos 1|2          the QoS of MQTT publishers and subscribers; default: 1. With QoS 2, a duplicate is a violation
   --features LIST    the broker features that the workload uses:
                      ${features.join(', ')}.
                      Transactions span several queues. With --protocol kafka, they copy each record to a second topic
-                     exactly once. These features need --target local: pushes (delivery to HTTP endpoints), shovels,
-                     remote (shovels and federation with a second broker), sns, broadcasts (MQTT and STOMP topic
-                     subscribers) and outages (checks that downtime does not delete auto-delete or x-expires queues)
-  --toxiproxy WHICH  the Toxiproxy that injects network faults: embedded, path (toxiproxy-server on the PATH), the path
-                     of an executable, or the URL of a running server; default: TOXIPROXY_URL, then path, then embedded
+                     exactly once. The following features need --target local:
+                       pushes      delivery to HTTP endpoints
+                       shovels     shovels within the cluster
+                       remote      shovels and federation with a second broker
+                       sns         topics of the SNS API
+                       broadcasts  MQTT and STOMP topic subscribers
+                       outages     auto-delete and x-expires queues, which must survive downtime
+  --toxiproxy WHICH  the Toxiproxy that injects network faults:
+                       embedded    the built-in implementation
+                       path        the toxiproxy-server program on the PATH
+                       FILE        an executable, such as ./toxiproxy-server
+                       URL         a running server, such as http://127.0.0.1:8474
+                     default: $TOXIPROXY_URL if it is set, otherwise "path" if the program exists, otherwise "embedded"
   --out DIR          the directory for report.html, report.json, junit.xml and the ledgers (the logs of client events);
                      default: ${defaults.out}
-  --strict           fails the run if confirms stall for longer than a scenario's goal
+  --strict           fails the run if confirms stall for too long. --list shows each scenario's limit as its "goal"
   --plain            prints plain lines instead of the live view
   --list             describes the scenarios
   --judge LEDGER     checks the ledger of an earlier run again
@@ -215,7 +223,7 @@ function readFeatures(text: string): Feature[] {
     if (feature !== undefined) return feature;
     const hint =
       name === 'dedup'
-        ? 'deduplication is not tested: duplicates are allowed, so the ledger only counts them (the ledger is the client event log)'
+        ? 'deduplication is not tested, because the test allows duplicates and only counts them'
         : 'no such feature';
     throw new Error(`--features = "${name}": ${hint}; the valid features are ${features.join(', ')}`);
   });

@@ -52,7 +52,8 @@ export class PushJudge {
 
   died(body: Buffer): void {
     const id = idOf(body);
-    if (!isPoison(id)) this.#report('overcounted', id, 'was dead-lettered, although it is not a poison message');
+    if (!isPoison(id))
+      this.#report('overcounted', id, 'is a message that was dead-lettered, although it is not a poison message');
     this.#arrived(body, this.#dead);
   }
 
@@ -64,9 +65,10 @@ export class PushJudge {
 
   #arrived(body: Buffer, place: Set<string>): void {
     const id = idOf(body);
-    if (!this.#sent.has(id)) this.#report('phantom', id, 'was pushed, but never published');
+    if (!this.#sent.has(id))
+      this.#report('phantom', id, 'reached the HTTP endpoint or its dead-letter queue, but no client had published it');
     else if (!this.#isBodyOf(id, body))
-      this.#report('corrupt', id, 'was pushed with a body that differs from the published body');
+      this.#report('corrupt', id, 'reached the HTTP endpoint or its dead-letter queue with a changed body');
     if (place.has(id)) this.#repeats++;
     place.add(id);
   }

@@ -28,6 +28,7 @@ import { OutageLoad } from './outage-load.ts';
 import { ProcessorWaits } from './processors.ts';
 import { PushLoad } from './push-load.ts';
 import { RemoteLoad } from './remote-load.ts';
+import { abilityWords, violationLine } from './report/words.ts';
 import { startShovelLoad } from './shovel-load.ts';
 import { SnsLoad } from './sns-load.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
@@ -153,8 +154,8 @@ async function closed(target: Target): Promise<null> {
 
 /** Returns the reason why the target cannot run this scenario, or null. */
 function missingFor({ abilities, nodes, kind }: Target, { needs, nodesMin }: Scenario): string | null {
-  const missing = needs.filter((need) => !abilities.has(need));
-  if (missing.length > 0) return `needs ${missing.join(' and ')}, which the ${kind} target does not support here`;
+  const missing = needs.filter((need) => !abilities.has(need)).map((need) => abilityWords[need]);
+  if (missing.length > 0) return `this run's target ("${kind}") does not allow the test to ${missing.join(' or to ')}`;
   return nodes.length >= nodesMin ? null : `needs ${nodesMin} nodes, but the target has ${nodes.length}`;
 }
 
@@ -194,7 +195,7 @@ export function conclude(ending: Ending): { outcome: Outcome; reason: string; vi
   const [first] = violations;
   if (first !== undefined) {
     const more = violations.length === 1 ? '' : `, and ${violations.length - 1} more`;
-    return { outcome: 'violation', reason: `${first.kind}: ${first.subject} ${first.text}${more}`, violations };
+    return { outcome: 'violation', reason: `${violationLine(first)}${more}`, violations };
   }
   const unclear =
     trouble ??

@@ -20,6 +20,7 @@ import {
   remoteWords,
   snsWords,
   sumsOf,
+  violationLabels,
   violationWords,
 } from './words.ts';
 
@@ -225,7 +226,7 @@ function violationsOf(kind: Violation['kind'], all: readonly Violation[]): strin
   const item = ({ subject, text, place }: Violation) =>
     `<li><code>${escaped(subject)}</code> ${escaped(text)} <span class="soft">(event ${place})</span></li>`;
   return [
-    `<p><b>${escaped(kind)}</b>: ${escaped(violationWords[kind])}</p>`,
+    `<p><b>${escaped(violationLabels[kind])}</b>: ${escaped(violationWords[kind])}</p>`,
     `<ul class="violations">${cases.map(item).join('')}</ul>`,
   ].join('');
 }

@@ -4,7 +4,7 @@
 // the test case; a missed goal fails nothing.
 
 import type { ChaosReport, ScenarioReport } from '../types.ts';
-import { escaped, violationWords } from './words.ts';
+import { escaped, violationLine, violationWords } from './words.ts';
 
 export function junitOf(report: ChaosReport): string {
   const { scenarios } = report;
@@ -70,7 +70,7 @@ function outcomeElement({ outcome, reason, faults, violations }: ScenarioReport)
     case 'inconclusive':
       return [`      <error type="inconclusive" message="${message}"/>`];
     case 'violation': {
-      const lines = faults.map(({ kind, subject, text }) => `${kind}: ${subject} ${text} (${violationWords[kind]})`);
+      const lines = faults.map((fault) => `${violationLine(fault)} (${violationWords[fault.kind]})`);
       if (violations > faults.length) lines.push(`and ${violations - faults.length} more`);
       const type = escaped(faults[0]?.kind ?? 'violation');
       return [`      <failure type="${type}" message="${message}">${escaped(lines.join('\n'))}</failure>`];

@@ -2,6 +2,7 @@
 
 import type { Violation } from '../../test/history.ts';
 import type {
+  Ability,
   ChaosReport,
   MachinesPart,
   Outcome,
@@ -61,20 +62,33 @@ export function machinesPartOf(part: MachinesPart): string {
     syncMilliseconds: sync,
   } = part;
   const isNotable = (time: number | null): time is number => time !== null && time >= waitMillisecondsMin;
-  return [
-    ...(isNotable(wait) ? [`${duration(wait)} waiting for a CPU`] : []),
-    ...(isNotable(stolen) ? [`${duration(stolen)} of CPU steal time`] : []),
-    ...(isNotable(pause) ? [`${duration(pause)} with the whole machine paused`] : []),
-    ...(isNotable(sync) ? [`${duration(sync)} to sync 512 bytes to disk`] : []),
-  ].join(', ');
+  const delays = [
+    ...(isNotable(wait) ? [`a node or client waited ${duration(wait)} for a CPU`] : []),
+    ...(isNotable(stolen) ? [`CPU steal time was ${duration(stolen)}`] : []),
+    ...(isNotable(pause) ? [`the whole machine froze for ${duration(pause)}`] : []),
+    ...(isNotable(sync) ? [`a separate 512-byte test write waited ${duration(sync)} for the disk`] : []),
+  ];
+  return delays.length === 0 ? '' : `during that stall ${delays.join(' and ')}`;
 }
 
 export const pushWords = ({ confirmed, taken, dead, repeats }: PushCounts): string =>
-  `${count(confirmed)} confirmed, ${count(taken)} delivered, ${counted(dead, 'dead letter')}, ${counted(repeats, 'duplicate')}`;
+  `${count(confirmed)} confirmed to the publisher, ${count(taken)} delivered, ${counted(dead, 'dead letter')}, ${counted(repeats, 'duplicate')}`;
 
 export const snsWords = ({ answered, unanswered, unansweredStored, copies, address }: SnsCounts): string =>
-  `${count(answered)} confirmed, ${count(unanswered)} unconfirmed (${count(unansweredStored)} stored), ` +
-  `${count(copies)} message copies in subscribed queues; over HTTP: ${pushWords(address)}`;
+  `${count(answered)} confirmed, ${count(unanswered)} unconfirmed (${count(unansweredStored)} of those stored anyway), ` +
+  `${count(copies)} message copies in subscribed queues; messages for the HTTP subscriber: ${pushWords(address)}`;
+
+/** Each text completes the sentence "The target allows the test to …". */
+export const abilityWords: Readonly<Record<Ability, string>> = {
+  processes: 'kill or restart nodes',
+  pause: 'pause nodes',
+  links: 'inject network faults between nodes',
+  clientLinks: 'inject network faults between clients and nodes',
+  disk: 'inject disk faults',
+  clock: "change a node's clock",
+  membership: 'add or remove nodes',
+  zones: 'place nodes in zones',
+};
 
 export const outcomeWords: Readonly<Record<Outcome, string>> = {
   pass: 'passed',
@@ -82,6 +96,35 @@ export const outcomeWords: Readonly<Record<Outcome, string>> = {
   inconclusive: 'inconclusive',
   skipped: 'skipped',
 };
+
+/** The names that readers see. The field `kind` in report.json and the attribute `type` in junit.xml contain the keys. */
+export const violationLabels: Readonly<Record<Violation['kind'], string>> = {
+  lost: 'lost message',
+  phantom: 'unexpected message',
+  corrupt: 'corrupt message',
+  duplicate: 'duplicate message',
+  uncommitted: 'transaction isolation violation',
+  torn: 'atomicity violation',
+  flag: 'missing redelivered flag',
+  'two holders': 'message held by two consumers',
+  back: 'unexpected redelivery',
+  early: 'early delivery',
+  order: 'message out of order',
+  unroutable: 'message wrongly returned',
+  unreturned: 'message not returned',
+  'late return': 'message returned too late',
+  existence: 'queue wrongly missing or present',
+  hidden: 'queue wrongly reported as empty',
+  purge: 'wrong purge count',
+  overcounted: 'too many failed deliveries counted',
+  unanswered: 'missing response',
+  leftover: 'queue not empty after draining',
+  divergent: 'inconsistent message counts',
+  nonsense: 'protocol violation',
+};
+
+export const violationLine = ({ kind, subject, text }: Violation): string =>
+  `${violationLabels[kind]}: ${subject} ${text}`;
 
 /** What each kind of violation means for the broker's users. */
 export const violationWords: Readonly<Record<Violation['kind'], string>> = {

@@ -77,7 +77,7 @@ const partitions: readonly Scenario[] = [
   }),
   partition(
     'partition-ring',
-    'the nodes form a ring in which each node can reach only its neighbors (with three nodes, only the next node)',
+    'the nodes form a ring in which each node can reach only its neighbors; with three nodes, only the next node',
     ring,
   ),
   partition('partition-bridge', 'two groups of nodes are connected only through one node', (stage) => {
@@ -91,7 +91,7 @@ const partitions: readonly Scenario[] = [
 
 const flapping: Scenario = {
   name: 'flapping',
-  says: 'the links of a node break and recover every few hundred milliseconds',
+  says: "one node's connections to the other nodes break and recover every few hundred milliseconds",
   needs: ['links'],
   nodesMin: 3,
   stallMillisecondsMax: null,
@@ -120,7 +120,7 @@ const breakingFault = (stage: Stage): LinkFault => {
 const qualities: readonly Scenario[] = [
   partition(
     'slow-link',
-    'the links of a node that leads none of the queues have high, varying latency',
+    'high, varying network latency on a node that leads none of the queues',
     (stage) => {
       const milliseconds = 20 + stage.random(200);
       return linksOf(stage, `${milliseconds} ms latency`, stage.follower, {
@@ -133,7 +133,7 @@ const qualities: readonly Scenario[] = [
   ),
   partition(
     'narrow-link',
-    'the links of a node that leads none of the queues have low bandwidth',
+    'low network bandwidth on a node that leads none of the queues',
     (stage) => {
       const kilobytesPerSecond = 20 + stage.random(400);
       return linksOf(stage, `${kilobytesPerSecond} KB/s`, stage.follower, { kind: 'bandwidth', kilobytesPerSecond });

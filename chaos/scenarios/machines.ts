@@ -31,7 +31,7 @@ const diskScenario = (
 const disks: readonly Scenario[] = [
   diskScenario(
     'disk-full',
-    'a disk is full: publishers are blocked or the node exits, and no confirmed message may be lost',
+    'a disk is full: publishers are blocked or the node exits, and every confirmed message must survive',
     () => ({
       kind: 'full',
     }),

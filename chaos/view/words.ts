@@ -11,6 +11,7 @@ import {
   remoteWords,
   snsWords,
   sumsOf,
+  violationLine,
 } from '../report/words.ts';
 import type { ScenarioReport } from '../types.ts';
 
@@ -45,7 +46,7 @@ export function resultOf(report: ScenarioReport): string {
 export function detailsOf({ outcome, reason, counts, faults, violations }: ScenarioReport): string[] {
   if (outcome === 'pass' || counts === null) return [];
   const shown = faults.slice(0, violationsShownMax);
-  const lines = [reason, ...shown.map(({ kind, subject, text }) => `${kind}: ${subject} ${text}`)];
+  const lines = [reason, ...shown.map(violationLine)];
   if (violations > shown.length) lines.push(`and ${count(violations - shown.length)} more`);
   return lines.filter((line) => line !== '').map((line) => `    ${line}`);
 }
