@@ -246,7 +246,7 @@ async function fillQueue(job: RestoreJob, queue: SavedQueue): Promise<void> {
     );
   if (held < position && !queue.name.startsWith('amq.'))
     reporter.note(
-      `skipping messages from the backup: ${describeQueue(queue)} already received ${position} of these messages in an earlier restore, and now has ${held}. To restore the skipped messages again, delete the queue and repeat the restore`,
+      `skipping ${position} messages that an earlier restore already added to ${describeQueue(queue)}. At least ${position - held} of them have left the queue since then. To restore the skipped messages again, delete the queue and repeat the restore`,
     );
   await loadMessages(job, nameOf(id, queue), queue.messages, position);
   await restorePublishers(job, queue);

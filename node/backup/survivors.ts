@@ -34,7 +34,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   for (const { name, cluster } of all) {
     if (cluster.rescued_logs === null)
       throw new BackupProblem(
-        `${name} is not running with cluster.rescue. You can specify several addresses only if all of those nodes run with cluster.rescue. To back up a working cluster, specify only one address`,
+        `${name} is not in rescue mode (cluster.rescue), which recovers data after a permanent loss of quorum. You can specify several addresses only if all of those nodes are in rescue mode. To back up a working cluster, specify only one address`,
       );
     if (cluster.cluster_id !== first.cluster.cluster_id)
       throw new BackupProblem(
@@ -47,7 +47,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
 }
 
 const notGiven = ({ name }: Survivor): string =>
-  `${name} did not provide its replica of the data: do not delete that node's data directory, and run the command again`;
+  `${name} did not provide its replica of the data. Do not delete that node's data directory. Check that the node is running and reachable, fix any errors in its log, and repeat the backup`;
 
 class JoinedSource implements Source {
   readonly #all: readonly Survivor[];
@@ -176,19 +176,19 @@ class JoinedSource implements Source {
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
           doubts.push(
-            `${describeQueue(row)} is newer than the data on the surviving replicas of its Raft group. No replica has recorded its creation, so its messages may be missing`,
+            `the messages of ${describeQueue(row)} may be missing. The backup has the queue's definition from one node, but the node that should have its messages had not yet learned that the queue exists`,
           );
     }
     for (const row of rowsOf(rows, 'bridge'))
       if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
         doubts.push(
-          `no node has the offset of ${describe(row.component, row)}, so its read position is lost. If its source is a stream on the remote broker, first set x-stream-offset to the next offset to read, and then resume the ${row.component}`,
+          `no node has the offset of ${describe(row.component, row)}, so its read position is lost. After a restore, the ${row.component} is paused. If it reads a stream on a remote broker, set x-stream-offset in its definition before you resume it. Use the offset of the first record that has not reached the destination`,
         );
     for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `some dead letters and delayed messages may be missing. They were routed by the older bindings of ${one.name}, but this backup has the newer queues and bindings of another node. Messages affected: ${count}. To recover these messages, take a separate backup from ${one.name} alone`,
+          `some dead letters and delayed messages may be missing. The node at ${one.name} was lagging and routed them with outdated bindings, so they may not have reached any queue in this backup. Messages affected: ${count}. To recover these messages, take a separate backup from ${one.name} alone`,
         );
     }
     return doubts;

@@ -168,7 +168,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
   for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
     missing.push(
-      `only backup ${base.id} contains ${describeQueue(row)}. The surviving nodes do not have it, so the new backup does not either. Unless it was deleted on purpose, restore it from backup ${base.id}`,
+      `the surviving nodes do not have ${describeQueue(row)}, but the earlier backup ${base.id} does. Unless it was deleted on purpose, restore it from that earlier backup`,
     );
   for (const row of queueRows)
     if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not finished`);
@@ -232,7 +232,7 @@ async function copyStreams(
     const savedEnd = earlier.at(-1)?.end ?? 0;
     if (isOfRescue && savedEnd > next)
       missing.push(
-        `an earlier backup has newer records than the surviving nodes. The surviving copy of ${what} ends before offset ${next}, but in backup ${base.id} it ends before offset ${savedEnd}: to get the newer records, restore the stream from backup ${base.id}`,
+        `the surviving nodes have no records of ${what} from offset ${next} onward, but the earlier backup ${base.id} has records up to offset ${savedEnd - 1}. To get the missing records, restore the stream from that earlier backup`,
       );
     streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };
@@ -246,6 +246,6 @@ function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
   return open === 0
     ? []
     : [
-        `open transactions in ${what} are not in the backup. The surviving nodes have no commit for these transactions, but their producers may have received a commit confirmation before the outage. Transactions affected: ${open}`,
+        `open transactions in ${what} are not in the backup. Some may only look open: a commit that was confirmed to the producer before the outage may not have reached the surviving replica. Transactions affected: ${open}`,
       ];
 }

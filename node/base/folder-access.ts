@@ -103,7 +103,7 @@ function remedy(folder: string, { code, stats }: Refused): string {
   if (stats?.uid !== ownId()) return `To make this user the owner, run as root: chown -R ${ownIds()} ${quoted(folder)}`;
   const needed = stats.isDirectory() ? 0o700 : 0o600;
   return (stats.mode & needed) === needed
-    ? `The operating system denies access for another reason (${code}): check access control lists and file attributes`
+    ? `The owner and mode are correct, but the operating system still denies access (${code}): check access control lists and file attributes`
     : `To grant the permission, run: chmod -R u+rwX ${quoted(folder)}`;
 }
 

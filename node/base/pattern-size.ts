@@ -33,5 +33,5 @@ export function patternSize(text: string): number {
 export function patternSizeProblem(texts: readonly string[], sizeMax: number, setting: string): string | null {
   const size = texts.reduce((sum, text) => sum + patternSize(text), 0);
   if (size <= sizeMax) return null;
-  return `the pattern is longer than ${sizeMax} characters when its repetitions are expanded, so that a{3} counts as aaa (${setting}): shorten the pattern, or use + or * instead of {n}`;
+  return `the pattern is longer than ${sizeMax} characters (${setting}) when its repetitions are expanded. For example, a{3} expands to aaa. Shorten the pattern, or use + or * instead of {n}`;
 }

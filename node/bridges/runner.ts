@@ -265,6 +265,6 @@ function hintOf(error: BrokerError): string {
   if (error instanceof ConnectionLimitError)
     return 'pushes, shovels and federation links count as connections: raise the connection limit';
   if (error.code === 'records-lost')
-    return 'to skip the lost records, pause delivery and use `warren groups reset` to move the saved offset to the first record after the lost ones';
+    return 'to change where reading starts, pause delivery, set the offset with `warren groups reset`, and resume delivery';
   return 'delivery resumes automatically once the cause is resolved';
 }

@@ -20,9 +20,9 @@ const declarable: Readonly<Record<ExchangeType, true>> = {
 export const exchangeTypes: readonly string[] = Object.keys(declarable);
 /** What to use in place of RabbitMQ's exchange types that Warren lacks. */
 const alternativeTypes = new Map([
-  ['x-local-random', 'let the consumers share one queue, which every node can serve'],
-  ['x-random', 'let the consumers share one queue'],
-  ['x-recent-history', 'bind a stream to a fanout exchange'],
+  ['x-local-random', 'instead of this type, let the consumers share one queue, which they can read on any node'],
+  ['x-random', 'instead of this type, let the consumers share one queue, which spreads the messages among them'],
+  ['x-recent-history', 'instead of this type, use a fanout exchange, and bind a stream to it to keep the history'],
 ]);
 
 /** `hint`: the advice for a type without an alternative. */

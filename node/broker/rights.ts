@@ -203,7 +203,7 @@ export class Rights {
     return this.#refuse(
       'bind and unbind',
       broadcastExchange,
-      "access to the topics below $SYS/brokers, which needs the tag 'monitoring',",
+      "reading the topics below $SYS/brokers requires the user tag 'monitoring', so access was",
     );
   }
 

@@ -109,7 +109,10 @@ class Call implements Dispatcher.DispatchHandler {
     const code = codeOf(error);
     // A message can be the cause, so this must not look like a target that is down.
     if (code === 'UND_ERR_INVALID_ARG' || code === 'UND_ERR_NOT_SUPPORTED')
-      return this.#end({ kind: 'unanswered', reason: 'the request has a header that HTTP does not allow' });
+      return this.#end({
+        kind: 'unanswered',
+        reason: 'the request was not sent: the message or the push definition sets a header that HTTP does not allow',
+      });
     const isSilent = this.#bytesRead === 0;
     const mayHaveCrossed = isSilent && performance.now() - this.#began < crossingMilliseconds;
     if (this.#dialing === null && (!this.#isSent || mayHaveCrossed)) return void this.#dial();

@@ -34,7 +34,7 @@ export class TlsFiles {
       if (this.#folder === '' || first === '..' || isAbsolute(path))
         return `the ${name} in the URI must be inside the directory set by bridges.tls.folder`;
       if (first!.toLowerCase() === 'vhosts' && second !== encodeURIComponent(vhost))
-        return `the ${name} in the URI belongs to another vhost`;
+        return `the ${name} in the URI is in a directory that is reserved for another vhost: use a file in the subdirectory vhosts/${encodeURIComponent(vhost)}/ of bridges.tls.folder`;
     }
     return null;
   }

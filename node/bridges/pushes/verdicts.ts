@@ -34,7 +34,7 @@ const hints = {
   lambda: "AWS Lambda did not run the function; check the function's state and configuration",
   unreached: 'start the HTTP endpoint, or correct the URL',
   unanswered:
-    'check the log of the HTTP endpoint. If the endpoint needs more time, raise the timeout of the push. If the endpoint is overloaded, lower the concurrency of the push',
+    'if the response is missing, invalid or too large, check the log of the HTTP endpoint. If requests time out, raise the timeout of the push. If the endpoint is overloaded or Warren lacks memory, lower the concurrency of the push',
 };
 
 /** `now`: milliseconds since 1970. */
@@ -99,10 +99,10 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   try {
     result = Object(JSON.parse(text));
   } catch {
-    return 'the response is neither JSON nor empty';
+    return 'the response body is invalid: the "lambda" format requires JSON or an empty body';
   }
   if (text.startsWith('"') && text.includes('itemIdentifier'))
-    return 'batchItemFailures is encoded as JSON twice: the response must be a JSON object, not a string';
+    return 'the response body is encoded as JSON twice: the "lambda" format requires a JSON object, not a string';
   // Lambda's emulator sets no header.
   if (
     typeof result.errorType === 'string' ||

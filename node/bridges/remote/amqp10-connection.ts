@@ -243,7 +243,7 @@ export class Amqp10Connection implements FrameSink {
       this.#sentFrameBytesMax = Math.max(frameBytesMin, Math.min(size, frameBytesMax));
       const property = (name: string) => textOf(entryOf(fields.map(9, 'properties'), name));
       this.isDetour = property('cluster_id') === this.#run.node.broker.clusterId && !this.#transport.isOwn;
-      if (this.isDetour) return this.fail('is this cluster, not a remote broker');
+      if (this.isDetour) return this.fail('is this cluster, not a remote broker', 'point the URI at another broker');
       this.#isRabbitMq = property('product') === 'RabbitMQ';
       if (idleMilliseconds) this.#transport.beatEvery(idleMilliseconds / 2);
       return this.#send('begin', null, uint(0), windowFrames, windowFrames);
@@ -276,7 +276,11 @@ export class Amqp10Connection implements FrameSink {
     else if (fields.value(receiver === null ? 6 : 5) !== null) {
       this.hasFoundStream =
         this.#expectsQueue && this.#isRabbitMq && fields.symbols(11, 'offered-capabilities').includes(streamCapability);
-      if (this.hasFoundStream) return this.fail('has a stream, not a queue, at the source address');
+      if (this.hasFoundStream)
+        return this.fail(
+          'has a stream, not a queue, at the source address',
+          'streams are supported: Warren reconnects automatically and then reads the source as a stream',
+        );
       this.#attached = null;
       this.#transport.answered();
       receiver?.attached(fields.number(9, 'initial-delivery-count') ?? 0);

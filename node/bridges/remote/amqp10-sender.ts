@@ -128,7 +128,7 @@ function reasonOf(state: Fields | null): string {
   if (state?.kind === 'released')
     return 'the outcome was "released", which usually means that the message was not routed to any queue';
   if (state?.kind !== 'rejected' || state.value(0) === null)
-    return state?.kind ?? 'the delivery was settled without an outcome';
+    return state?.kind ?? 'the broker marked the delivery as finished (settled), but did not report a result';
   const error = readComposite(state.value(0), 'an error');
   return printable(`${error.text(0, 'condition')} ${error.text(1, 'description') ?? ''}`.trim());
 }

@@ -155,7 +155,7 @@ export class Connection {
     const { user, password, mechanism, vhost, heartbeatSeconds: heartbeat } = this.address;
     this.clusterId = typeof serverProperties.cluster_id === 'string' ? printable(serverProperties.cluster_id) : '';
     // A proxy can hide this cluster from the guard, and make the node seem a local program.
-    if (this.isDetour) return this.fail('is this cluster, not a remote broker');
+    if (this.isDetour) return this.fail('is this cluster, not a remote broker', 'point the URI at another broker');
     if (!`${mechanisms}`.split(' ').includes(mechanism))
       return this.fail(`does not support ${mechanism} authentication`, 'change auth_mechanism in the URI');
     this.clusterName =

@@ -71,7 +71,7 @@ export class Transport {
             ? {
                 state: 'blocked',
                 reason,
-                hint: 'correct the URI, or allow its address (bridges.allow) or its TLS files (bridges.tls.folder) on every node',
+                hint: 'check the URI. If bridges.allow blocks the address, add the address to that setting on every node. If the URI names TLS files, every node needs valid copies in the directory set by bridges.tls.folder',
               }
             : { state: 'down', reason, hint: reconnectHint },
         ),

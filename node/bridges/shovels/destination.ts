@@ -67,8 +67,8 @@ export function loopErrorOf(course: Course, routingKey: string): Hindrance | nul
   if (course === 'unknown')
     return blocked(
       'change',
-      'Warren cannot check whether the next message would loop: the check would have to examine more queues than bridges.shovel.circle.queues.max allows',
-      'raise bridges.shovel.circle.queues.max, or pause one of the shovels that would forward the message',
+      'Warren cannot check the route of the next message for a loop, because the route has too many queues (limit: bridges.shovel.circle.queues.max)',
+      'raise the limit, or shorten the route: pause a shovel that would forward the message after this shovel',
     );
   return null;
 }
@@ -197,7 +197,7 @@ export class Destination {
     if (isNarrowed)
       return blocked(
         'change',
-        `no selector of the queues bound to exchange '${exchange}' matches the next message (routing key '${routingKey}')`,
+        `exchange '${exchange}' cannot route the next message (routing key '${routingKey}'): the matching bindings have selectors (message filters), and the message passes none of them`,
         'bind a queue without a selector, or set dest-unroutable to drop',
       );
     return blocked(

@@ -196,8 +196,8 @@ export class Publisher implements Outlet {
       else if (isTaken) this.#taken.add(flight.message);
       else if (why !== undefined)
         this.#refusal ??= this.#down(
-          `did not accept the next message: ${why}`,
-          'check dest-address and the queues on the remote broker; Warren retries automatically',
+          `did not accept a forwarded message: ${why}`,
+          'check dest-address and the queues on the remote broker. Warren retries automatically',
         );
       else
         this.#refusal ??= this.#down(

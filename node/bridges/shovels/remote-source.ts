@@ -392,9 +392,9 @@ export class RemoteSource implements Source {
     this.#resting = {
       ...{
         state: 'down',
-        reason: `connections to the source keep closing before the first message arrives, or in the middle of a message that is larger than all earlier ones: ${reason}`,
+        reason: `connections to the source keep closing before the first message arrives, or while the largest message so far is arriving. Last error: ${reason}`,
       },
-      hint: `the remote broker may count each lost connection as a failed delivery of the message, so Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying. To retry immediately, pause and resume forwarding`,
+      hint: `Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying, because each lost connection may count toward the message's delivery limit on the remote broker. To retry immediately, pause and resume the shovel or federation link`,
     };
     this.#later('rest', milliseconds, () => {
       this.#resting = null;
@@ -432,8 +432,8 @@ export class RemoteSource implements Source {
     const position = this.#place === null || this.#isOver ? 0 : this.#place.read(message);
     if (position === 'foreign')
       return connection.fail(
-        'no longer has the original source stream: a different stream or a queue now has the same name',
-        'if the source is a new stream, Warren reads it from the first record. If the source is now a queue, remove x-stream-offset from the definition',
+        'no longer has the original source stream, which was replaced by a new stream or by a queue',
+        'Warren automatically reads a new stream from its first record. To read a queue, remove x-stream-offset from the definition',
       );
     if (this.#lacking !== null) this.#lack(null);
     if (position === 'known') intake.repeated(message.tag);
@@ -491,4 +491,8 @@ export class RemoteSource implements Source {
 }
 
 const faulty = (what: string, way: string): Hindrance =>
-  blocked('change', `the next message ${what}`, `${way}pause forwarding and remove the message from the source`);
+  blocked(
+    'change',
+    `the next message ${what}`,
+    `${way}pause the shovel or federation link, and remove the message from the source`,
+  );

@@ -40,7 +40,12 @@ export function answerDrains(cluster: Cluster, connections: () => number, log: P
   cluster.answer(drainQuestion, (body): DrainState => {
     const { on, user } = body as DrainQuestion;
     if (on !== null && on !== cluster.status().drained) {
-      log.info({ user }, on ? 'the node is drained' : 'the node is no longer drained');
+      log.info(
+        { user },
+        on
+          ? 'draining the node for maintenance: other nodes take over as leaders of its Raft groups'
+          : 'the node is no longer drained for maintenance, and can lead Raft groups again',
+      );
       cluster.drain(on);
     }
     const { drained, groups } = cluster.status();

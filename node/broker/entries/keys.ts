@@ -49,7 +49,7 @@ function removalError(session: SessionContext, key: string): BrokerError | null 
   if (!namesStream(session, key) || isRedisStream(session, metadata.queue(session.vhost, key)!)) return null;
   return new BrokerError(
     'precondition-failed',
-    `no entry of stream '${key}' was deleted: clients of other protocols may read this stream, and those protocols do not support deleting individual entries. Entries can be deleted only in a stream that has the argument ${redisStreamArgument} and is not a topic partition. Acknowledge with XACK, and remove old entries with XTRIM`,
+    `cannot delete individual entries from stream '${key}', because clients of other protocols may read it. Only streams with the argument ${redisStreamArgument} allow this, and topic partitions never do. Acknowledge with XACK, and remove old entries with XTRIM`,
   );
 }
 

@@ -206,8 +206,8 @@ function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }
     groups: `the stream '${key}' has reached the limit of ${groups} consumer groups (redis.groups.max)`,
     consumers: `this consumer group of stream '${key}' has reached the limit of ${consumers} consumers with pending entries (redis.consumers.max)`,
     pending: `this consumer group of stream '${key}' has reached the limit of ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
-    deleted: `the stream '${key}' has reached the limit of ${deletedRunsMax} gaps left by deleted entries: delete the entries between these gaps, or trim the stream with XTRIM`,
-    all: `the Raft group that stores stream '${key}' has reached its combined limit for consumer groups, consumers, pending entries and gaps left by deleted entries: acknowledge entries, trim streams, or delete unused groups`,
+    deleted: `the stream '${key}' has reached the limit of ${deletedRunsMax} gaps (runs of deleted entries). Remove old gaps with XTRIM, or merge two gaps into one by deleting all entries between them`,
+    all: `the shard that stores stream '${key}' cannot track any more consumer groups, consumers, pending entries or deleted entries. All streams in the shard share this limit. To free space, acknowledge entries, trim streams, or delete unused consumer groups`,
   };
   return new BrokerError('limit-reached', texts[obstacle.of]);
 }

@@ -80,7 +80,7 @@ export async function commitTransaction(
     if (inspected !== undefined && !fitsOneWrite(placed))
       throw new BrokerError(
         'precondition-failed',
-        `the transaction reads and then deletes stream '${inspected}', but is too large to run in one step. Other clients could add entries between the steps, and DEL would remove those entries unread: put DEL first, or make the transaction smaller`,
+        `the transaction reads and then deletes stream '${inspected}', but is too large to run in isolation from other clients. DEL could remove entries that another client adds just after the read. Make the transaction smaller, or put DEL first if you do not need to read the old stream`,
       );
     const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
     if (outcome === 'outdated' && clock.now() < deadline) {
@@ -90,7 +90,7 @@ export async function commitTransaction(
     if (outcome === 'tooManyGaps')
       throw new BrokerError(
         'precondition-failed',
-        `the reads in the transaction might have to skip more than ${transactionRunsMax} gaps left by deleted entries, so nothing was changed. Send the reads outside of MULTI. Alternatively, use COUNT and start each range at - or +`,
+        `nothing was changed, because the ranges that the transaction reads might contain more than ${transactionRunsMax} gaps (runs of deleted entries). Send the reads outside of MULTI. Alternatively, let Warren see in advance that each read is short: use COUNT, and start at an end of the stream (- or +)`,
       );
     if (outcome !== 'sent')
       throw new BrokerError(

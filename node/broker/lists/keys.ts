@@ -65,7 +65,7 @@ export function foreignStreamError(session: SessionContext, name: string): Broke
   const topic = metadata.topics.partitionOf(stream.uid)?.topic;
   const reason =
     topic === undefined
-      ? `clients of another protocol may depend on it, because it lacks the argument ${redisStreamArgument}, which marks streams that only Redis clients use. Delete it with "warren streams delete ${name}"`
+      ? `clients of another protocol may depend on it. Redis clients can delete only streams that have the argument ${redisStreamArgument}. Delete this stream with "warren streams delete ${name}"`
       : `it is a partition of topic '${topic}'. Delete the topic with "warren topics delete ${topic}"`;
   return new BrokerError('precondition-failed', `stream '${name}' was not deleted: ${reason}`);
 }
@@ -75,8 +75,8 @@ function subscriptionError({ broker, vhost }: SessionContext, name: string, outc
   const queue = metadata.queue(vhost, name);
   const kind = queue === undefined ? null : subscriptionKind(metadata, queue);
   if (kind === null) return null;
-  const advice = 'Use the protocol that created it, or the management API';
-  return new BrokerError('precondition-failed', `'${name}' ${outcome}: it is ${kind}. ${advice}`);
+  const advice = 'To delete the queue, use the protocol that created it, or the management API';
+  return new BrokerError('precondition-failed', `'${name}' ${outcome}: this key names the queue of ${kind}. ${advice}`);
 }
 
 /** False once another protocol has declared or bound the queue or stream, and for all that other protocols have created. */
@@ -142,7 +142,7 @@ export const wrongType = (name: string, why: string): BrokerError =>
 
 /** Why a queue cannot be a list, as far as the metadata knows; or null. */
 function unfitness({ broker }: SessionContext, { shard, home }: QueueRecord): string | null {
-  if (home !== null) return 'a queue that is not durable';
+  if (home !== null) return 'a queue that is not durable. Redis clients can use only durable queues: use another key';
   return isStream(broker.cluster.metadata, shard) ? 'a stream' : null;
 }
 

@@ -261,24 +261,24 @@ const crowded = (locksMax: number): BrokerError =>
   new BrokerError('limit-reached', `this database has reached the limit of ${locksMax} locks (redis.locks.max)`);
 
 const unfit =
-  'a queue with ordered groups, declared priorities, a message TTL of 0, a single active consumer or an exclusive consumer';
+  'a queue that cannot be used as a list. Check the queue for x-message-groups, x-max-priority, a message TTL of 0, a single active consumer or an exclusive consumer';
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the order of the list '${key}' is not decided yet, because only clients of other protocols have filled it. The first Redis pop or push decides whether the oldest element is on the left or the right. Until then, count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+    `cannot read or trim the right end of the list '${key}' yet, because only other protocols have added its elements. The oldest element is shown on the left for now, but the first Redis pop or push can reverse that order. Pop the elements, or use the left end: LRANGE key 0 9 reads the 10 oldest elements, and LTRIM key 10 -1 removes them`,
   );
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `LTRIM could remove the newest elements of the list '${key}', including unread messages that other protocols have just added. Pop the elements instead. Alternatively, read and remove the same elements in one MULTI, with LTRIM directly after LRANGE. For 10 elements on the left: LRANGE key 0 9, LTRIM key 10 -1. On the right: LRANGE key -10 -1, LTRIM key 0 -11`,
+    `LTRIM was rejected, because it could remove unread messages that other protocols have just added to the list '${key}'. Pop the elements instead, or use one MULTI in which LTRIM removes the elements that LRANGE has just read. For example, LRANGE key 0 9 reads the first 10 elements and LTRIM key 10 -1 removes them (for the last 10: LRANGE key -10 -1, LTRIM key 0 -11)`,
   );
 const reversed = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `the list '${key}' was reversed after a client read it, so this command would remove the newest elements. Nothing was removed. Read the list again: the oldest element is now on the right. If you do want to remove the newest elements, repeat the command. A list that other protocols have filled is reversed if the first Redis pop is from the right`,
+    `nothing was removed, because a pop from the left would now take the newest elements of the list '${key}'. Other protocols filled this list, so the first Redis pop or push chose its order, and reversed the order that an earlier read had shown. Pop from the right to get the oldest elements, or repeat this command to get the newest`,
   );
 const tooMuch =
-  'the request would take too long, so nothing was changed: send fewer LREM and LPOS commands for long lists in one transaction. This error also occurs if a list has about a million requeued or high-priority messages: consume those messages over AMQP first';
+  'the request would take too long, so nothing was changed. Send fewer LREM and LPOS commands for long lists in one transaction. Each list is also an AMQP queue: if that queue has about a million requeued or high-priority messages, consume them over AMQP first';
 
 const full = (key: string): BrokerError =>
   new BrokerError(

@@ -482,7 +482,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     if (clock.now() < this.#retriesEnd) return null;
     return new BrokerError(
       'unavailable',
-      'the lists are busy, or are being created or deleted; nothing was changed, try again',
+      'timed out waiting for a list that this command uses, which may be in the middle of being created or deleted; nothing was changed, try again',
     );
   }
 

@@ -163,7 +163,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     const beyond = (what: string) =>
       new BrokerError(
         'too-many-requests',
-        `the clients of one virtual host that are connected to the same Warren process share a limit of ${what}`,
+        `subscribing would exceed the limit of ${what}. All clients of this virtual host on this Warren process share the limit`,
       );
     const { channels } = hub;
     if (

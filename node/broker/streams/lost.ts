@@ -8,6 +8,6 @@ export function recordsLost({ vhost, name }: QueueRecord, { lostFrom, next }: Lo
   const lost = next - lostFrom === 1 ? `record ${lostFrom} is` : `records ${lostFrom} to ${next - 1} are`;
   return new BrokerError(
     'records-lost',
-    `${lost} lost on all nodes; to skip the gap, start reading at offset ${next}: stream '${name}' in vhost '${vhost}'`,
+    `${lost} lost on all nodes; to skip the gap, start reading at offset ${next} of stream '${name}' in vhost '${vhost}'`,
   );
 }

@@ -10,7 +10,7 @@ import type { BrokerContext, SessionContext } from '../context.ts';
 import { misplacedArgument } from '../topology/arguments.ts';
 import { notForStreams } from '../topology/stream-refusals.ts';
 import { noQueue, unavailable } from '../topology/topology.ts';
-import { readFilter, type StreamFilter } from './filter.ts';
+import { filterArgument, readFilter, type StreamFilter, unfilteredArgument } from './filter.ts';
 import { offsetArgument, offsetsAllowed, readOffset } from './offsets.ts';
 import { StreamReader } from './reader.ts';
 import { findStart } from './start.ts';
@@ -236,7 +236,8 @@ function readWanted(
   const start = readOffset(offset, now);
   if (start === null) return invalid(offsetArgument, `got ${JSON.stringify(offset)}, expected ${offsetsAllowed}`);
   const filter = readFilter(table);
-  if (typeof filter === 'string') return invalid('x-stream-filter', filter);
+  if (typeof filter === 'string')
+    return invalid(filter.includes(unfilteredArgument) ? unfilteredArgument : filterArgument, filter);
   const isTracked = readTracking(table);
   if (isTracked === null) return invalid(trackingArgument, 'it must be true or false');
   if (isTracked && (tag.startsWith(generatedTag) || Buffer.byteLength(tag) > nameBytesMax))

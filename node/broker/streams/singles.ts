@@ -95,7 +95,7 @@ function single(scan: RecordScan, time: Int64, { queue, limits, propertiesBytesM
   if (omitted > 0)
     headers.push([
       problemHeader,
-      Buffer.from(`headers omitted because they are corrupt or exceed kafka.record.headers.max: ${omitted}`),
+      Buffer.from(`headers omitted because they are corrupt or exceed kafka.record.headers.max (${omitted} omitted)`),
     ]);
   // No spreading: each message would get a shape of its own, which is ten times slower to read.
   const { payload, keyStart, propertiesStart, bodyStart, bodyEnd, before } = messageOf(

@@ -44,7 +44,7 @@ const superseded = new BrokerError(
 );
 const tooManyDeletions = new BrokerError(
   'precondition-failed',
-  'this retained message was not imported, because a client may have cleared it during the migration. Warren keeps a list of cleared topics, but clients have cleared more topics than the list can hold (retained.messages.max). If the message is still needed, publish it to Warren. If the topics were cleared during an earlier trial migration, purge the queue amq.retained and migrate again. Purging deletes the list of cleared topics and all retained messages',
+  'this retained message was not imported, because Warren cannot tell whether a client cleared it during the migration: clients have cleared more topics than Warren can track (retained.messages.max). If you still need the message, publish it to Warren. To start over after a trial migration, purge the queue amq.retained, which deletes all retained messages and resets the tracking, and migrate again',
 );
 
 /** Lets other nodes search the last values of this node's replicas. */
