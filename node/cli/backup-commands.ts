@@ -50,7 +50,7 @@ export const backupCommand: Command = {
         survivors: {
           value: 'HOST:PORT,…',
           about:
-            'for recovering a cluster whose surviving nodes run with cluster.rescue: the addresses of those nodes, besides the node that this command connects to. Each queue and stream is read from its most up-to-date replica',
+            'the addresses of the other surviving nodes, besides the node that this command connects to. Use this flag to recover a cluster that has lost its quorum, after you start the surviving nodes with the setting cluster.rescue. Each queue and stream is read from its most up-to-date replica',
         },
         full: { about: 'copies all stream records, including those in earlier backups' },
         ...storeFlags,

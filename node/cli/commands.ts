@@ -19,8 +19,8 @@ const groupProtocol: Flag = {
 const login: Flag = {
   value: 'NAME',
   about:
-    'the user to log in as; default: WARREN_CLI_USER. If that variable is not set, the command logs in as guest, ' +
-    'or as the user in --user if you give a password',
+    'the user to log in as. The default is the first of these that is available: (1) WARREN_CLI_USER, ' +
+    '(2) the value of --user, if you also give a password, (3) guest',
 };
 const limited: Flags = {
   user: { value: 'USER', about: 'the user to which the limit applies' },
@@ -501,7 +501,7 @@ export const commands: Readonly<Record<string, Command>> = {
           file: { value: 'FILE', about: 'reads the message from a file', short: 'f' },
           lines: { about: 'publishes each line of the file or of standard input as a separate message', short: 'l' },
           key: {
-            value: 'KEY',
+            value: 'TEXT',
             about: 'the record key, which selects the topic partition in the same way as the Kafka Java client',
             short: 'k',
           },
@@ -855,7 +855,7 @@ export const commands: Readonly<Record<string, Command>> = {
   version: {
     group: 'other',
     about:
-      'prints the installed Warren version and, in a terminal, the version of each node. With a flag such as --http, prints only the node versions',
+      'prints the installed Warren version. If the output goes to a terminal, also prints the version of each node. With any flag, such as --http, prints only the node versions',
     asksNode: true,
     actions: { '': { words: '', about: '' } },
     examples: [],

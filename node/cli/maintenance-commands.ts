@@ -94,7 +94,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
     actions: {
       status: {
         words: '',
-        about: 'shows the release of each node, whether a rollback is possible, and whether the upgrade is on hold',
+        about: 'shows the release of each node, whether a rollback is possible, and whether a hold delays the new features',
       },
       hold: {
         words: '',
@@ -109,7 +109,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       finish: {
         words: '',
         about:
-          'releases the hold. Once all nodes are upgraded, new features are enabled and you can no longer roll back',
+          'ends the delay of new features that "warren upgrade hold" set. Once all nodes are upgraded, new features are enabled and you can no longer roll back',
       },
     },
     examples: [
@@ -117,8 +117,9 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       ['upgrade finish', 'run this when you no longer need a rollback'],
     ],
     notes: [
-      'The countdown of --hours restarts whenever a node starts or you run "warren upgrade hold" again. This ' +
-        'command also works with nodes that run release 0.2.',
+      'A hold ends, and the new features are enabled, when all nodes have run the new release for the time in ' +
+        '--hours. This countdown restarts whenever a node starts or you run "warren upgrade hold" again.',
+      'You can use "warren upgrade" before you upgrade any node, even if the nodes still run release 0.2.',
     ],
     load: async () => (await import('./commands/upgrade.ts')).upgrade,
   },

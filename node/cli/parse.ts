@@ -94,7 +94,9 @@ function checkNames(command: string, { words: spec }: Action, words: readonly st
   words.forEach((word, at) => {
     const name = all[Math.min(at, all.length - 1)]!;
     if (word === '' && !mayBeEmpty.has(name))
-      throw usageError(`${command}: ${name.replace(/[[\].]/g, '')} is empty. Check for an unset shell variable`);
+      throw usageError(
+        `${command}: the argument ${name.replace(/[[\].]/g, '')} is an empty string. Check for an unset shell variable`,
+      );
   });
 }
 

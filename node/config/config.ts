@@ -174,14 +174,17 @@ export function withDerivedDefaults(settings: Settings, isGiven: (key: Key) => b
 }
 
 /** Says which of the node's processes a port belongs to, and what else moves it. */
-const whoseText = ({ port, process }: ListenPort): string =>
-  process === undefined ? '' : `: process ${process} of this node would use port ${port} (see process.port.step)`;
+const whoseText = ({ key, port, process }: ListenPort, other: ListenPort): string =>
+  process === undefined
+    ? ''
+    : `: process ${process} of this node would use port ${port}, which is already used for ${other.key}. ` +
+      `Each additional process adds process.port.step to ${key}`;
 
 /** Checks combinations of values that are valid alone, and returns all problems. */
 function checkTogether(settings: Settings, nodesCount: number, ports: readonly ListenPort[]): ConfigProblem[] {
   const problems: ConfigProblem[] = findSharedAddresses(ports).map(([first, second]) => ({
     key: second.key,
-    allowed: `different from ${first.key}${whoseText(second)}`,
+    allowed: `different from ${first.key}${whoseText(second, first)}`,
   }));
   const must = (isFine: boolean, key: Key, allowed: string): void => {
     if (!isFine) problems.push({ key, allowed });

@@ -93,7 +93,7 @@ export const queueArguments = {
     of: 'queues and streams',
     policy: 'lower',
     about:
-      "The maximum total body size of the ready and delayed messages, in bytes. A stream removes its oldest records at this size. On a stream, [the policy's value applies](../guides/topics.md#set-the-retention) even if it is higher.",
+      "The maximum total body size of the ready and delayed messages, in bytes. A stream removes its oldest records at this size. If a policy sets `max-length-bytes` for a stream, [the policy overrides this argument](../guides/topics.md#set-the-retention), even if the policy's limit is higher.",
   },
   'x-max-age': {
     value: age,

@@ -103,7 +103,9 @@ export function weighSelective(
       `the binding of '${destination.name}' to '${source}' is invalid: ${problem}`,
     );
   if (!hasSelectors(type) || destination.kind !== 'queue')
-    return invalid('only a binding of a queue to a topic or x-jms-topic exchange can have a selector or noLocal');
+    return invalid(
+      "a selector or noLocal is allowed only if you bind a queue to an exchange of type 'topic' or 'x-jms-topic'",
+    );
   if (typeof (table[SelectiveArgument.noLocal] ?? '') !== 'string')
     return invalid(`${SelectiveArgument.noLocal} must be a string that contains the client id`);
   const selector = compileBinding(table, limits);

@@ -3,11 +3,18 @@
 import { isStream, type MetadataView, type QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 
-/** Returns the error for an operation that works with queues only, or null. RabbitMQ's text, which clients parse. */
+/** The operations that get RabbitMQ's error text, which clients parse. */
+const amqpMethods = new Set(['basic.get', 'queue.purge']);
+
+/** Returns the error for an operation that works with queues only, or null. */
 export function streamRefusal(metadata: MetadataView, queue: QueueRecord, operation: string): BrokerError | null {
-  return isStream(metadata, queue.shard) ? notForStreams(queue, operation) : null;
+  if (!isStream(metadata, queue.shard)) return null;
+  if (amqpMethods.has(operation)) return notForStreams(queue, operation);
+  const text = `queue '${queue.name}' in vhost '${queue.vhost}' is a stream, and streams do not support ${operation}`;
+  return new BrokerError('not-implemented', text);
 }
 
+/** RabbitMQ's text. */
 export const notForStreams = ({ vhost, name }: Pick<QueueRecord, 'vhost' | 'name'>, operation: string): BrokerError =>
   new BrokerError('not-implemented', `${operation} not supported by stream queues queue '${name}' in vhost '${vhost}'`);
 

@@ -136,7 +136,10 @@ function undecided({ vhost, name, home, exclusive }: QueueRecord, isSealed: bool
   if (isSealed || home === null)
     return new BrokerError('unavailable', `${queue} is still being deleted: try again later`);
   if (exclusive === null)
-    return new BrokerError('unavailable', `${queue} is in the memory of node ${home.node}, which is not responding`);
+    return new BrokerError(
+      'unavailable',
+      `${queue} is not durable and exists only on node ${home.node}, which is not responding: try again later`,
+    );
   const text = `cannot obtain exclusive access to locked ${queue}: its owner is connected to node ${home.node}, which is not responding`;
   return new BrokerError('resource-locked', text);
 }
@@ -747,6 +750,6 @@ function splitDotsError({ broker, rights }: SessionContext, source: string): Bro
     return new BrokerError('precondition-failed', notYetInForce('splitDots', `'${splitDotsArgument}'`, metadata));
   // Topic permissions are checked against the pattern, and such a binding also matches other keys.
   if (rights.readableKeys(source) === null) return null;
-  const text = `a user with topic permissions for exchange '${source}' cannot bind with '${splitDotsArgument}': remove that argument. To match a dot in an MQTT topic, write / in the binding key`;
+  const text = `a user with topic permissions for exchange '${source}' cannot bind with the argument '${splitDotsArgument}': remove it. Routing keys swap the dots and slashes of MQTT topics, so write / in the binding key to match a dot`;
   return new BrokerError('access-refused', text);
 }

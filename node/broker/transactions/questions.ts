@@ -93,7 +93,7 @@ export class TransactionQuestions {
         if (!(error instanceof RangeError)) throw error;
         throw new BrokerError(
           'precondition-failed',
-          'the transactional id or the topic name is too long to send to the other nodes (question.piece.bytes)',
+          'the transactional id or the topic name is too long to send to the other nodes: the setting question.piece.bytes limits the size of a request between nodes',
         );
       });
     const told = answers.map(({ value }) => value as Answer);

@@ -172,9 +172,10 @@ async function take(call: Call, session: Session) {
   const id = newBackupId(began);
   const named = (api: Api) => (error: unknown) => {
     if (others.length === 0 || !(error instanceof ApiRefusal)) throw error;
+    const problem = error.message.startsWith(api.name) ? error.message : `${api.name}: ${error.message}`;
     throw new CommandError(
-      `${api.name}: ${error.message}. If that node's log reports damaged data, run the backup again with only ` +
-        'the other nodes in --http and --survivors',
+      `${problem}. If that node's log reports damaged data, run the backup again without that node: do not use ` +
+        'its address in --http or --survivors',
     );
   };
   const nodes = await Promise.all(apis.map((api) => reach(api, patience, id).catch(named(api))));

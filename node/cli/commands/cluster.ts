@@ -88,7 +88,8 @@ function replicationText({ replication, replicas, shards, pending }: Replication
     pending === 0
       ? `every shard (Raft group) has ${each}`
       : `${pending} of ${countOf(shards, 'shard')} (Raft groups) not yet changed to ${each}`;
-  return `replication ${replication}: ${progress}${replicas < replication ? '; add nodes to get more replicas' : ''}`;
+  const hint = replicas < replication ? `; add nodes to reach the target of ${replication} replicas` : '';
+  return `replication ${replication}: ${progress}${hint}`;
 }
 
 /** Throws a usage error for words that name no node. Empty ones were left out. */
@@ -155,7 +156,7 @@ export function statusText(view: ClusterView): string {
     const [from, to] = [voters, target].map((all) => all.map(nameOf).join(', '));
     lines.push(
       isWithin
-        ? `shard-${group} stays on ${to}, but is moving to another Warren process on the same node`
+        ? `shard-${group} is moving between Warren processes within a node; its replicas remain on ${to}`
         : `shard-${group} is moving from ${from} to ${to}`,
     );
   }

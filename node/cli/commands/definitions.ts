@@ -7,7 +7,7 @@ import type { Definitions, Imported } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
-import { counted } from '../format.ts';
+import { counted, countOf } from '../format.ts';
 import type { Printer } from '../printer.ts';
 import { readFile } from '../secret.ts';
 
@@ -26,11 +26,11 @@ export const definitions: Programs = {
       for (const one of bridges) if (!one.inactive) Object.assign(one.value as object, { paused: true });
     if (inactive.length > 0)
       printer.note(
-        'warren: an import of this export will skip inactive ' +
-          `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} ` +
-          `(${inactive.length}). A definition is inactive if it runs as a user that was deleted, or if the cluster ` +
-          'cannot read the definition (because cluster.secret was changed, or an older release stored it). ' +
-          'Create these definitions again after the import',
+        `warren: this export contains ${countOf(inactive.length, 'inactive definition')} of ` +
+          `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'}. ` +
+          'An import skips inactive definitions, so create them again after the import. A definition is inactive ' +
+          'if the user that it runs as was deleted. It is also inactive if the cluster cannot read it, because ' +
+          'cluster.secret was changed or an older release stored it',
       );
     if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))
       printer.note(

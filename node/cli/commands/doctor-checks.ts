@@ -122,7 +122,7 @@ function checkReplicas({ view: { nodes, placements } }: Facts): Check {
   return result(
     'majorities',
     'warning',
-    `${shards}, all with a leader; one more node failure would make ${spare.filter((count) => count === 0).length} of them unavailable`,
+    `${shards}, all with a leader; the failure of one running node would make ${spare.filter((count) => count === 0).length} of them unavailable`,
     isAlone
       ? 'run three nodes, so that every message is stored on several disks'
       : 'start the nodes that are down before you stop another node',
@@ -275,9 +275,9 @@ function checkFiles({ nodes }: Facts): Check {
       .map(({ name, used, limit, connections }) =>
         limit < connections
           ? `${name} can open ${counted(limit)} files but accepts up to ${counted(connections)} connections`
-          : `${counted(used)} of ${counted(limit)} on ${name}`,
+          : `${name} has ${counted(used)} of ${counted(limit)} files open`,
       )
-      .join(', '),
+      .join('; '),
     'raise the open file limit ("ulimit -n", or LimitNOFILE in the systemd unit), or lower the connection limit ' +
       'of each protocol, such as amqp.connections.max and mqtt.connections.max',
   );
@@ -299,7 +299,7 @@ function checkPorts({ ports, nodes }: Facts): Check {
     return result(
       'ports',
       'ok',
-      `${countOf(ports.length, 'port')} reachable from this machine; the other ports of ${silent.join(', ')} are not known yet`,
+      `${countOf(ports.length, 'port')} reachable from this machine; only the AMQP and HTTP ports were checked on nodes that have not reported their ports yet: ${silent.join(', ')}`,
       '',
     );
   if (local.length === 0)

@@ -271,8 +271,8 @@ class Migration {
     const missed = doubtful.filter(({ messages }) => messages !== 0 || lasting.length === 0);
     return missed.map(
       (queue) =>
-        `${labelOf(queue)}: may still have messages: the queue has just disappeared from the source broker's queue ` +
-        'list. Waiting to see whether the queue was deleted or reappears',
+        `${labelOf(queue)} has just disappeared from the source broker's queue list. Waiting to see whether the ` +
+        'queue was deleted or reappears with messages',
     );
   }
 
@@ -416,9 +416,10 @@ class Migration {
     else for (const line of all) printer.line(`not migrated: ${line}`);
     const deleted = [...this.#target.deleted];
     const reasons = [
-      deleted.length > 0 && `queues deleted on Warren after messages were moved to them: ${deleted.join(', ')}`,
+      deleted.length > 0 &&
+        `messages may be lost, because these queues were deleted on Warren after messages were moved to them: ${deleted.join(', ')}`,
       this.#expired.size > 0 &&
-        `non-empty queues that expired or were deleted on the source broker: ${[...this.#expired].join(', ')}`,
+        `messages may be lost, because these non-empty queues expired or were deleted on the source broker: ${[...this.#expired].join(', ')}`,
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
       streams.length > 0 &&
         !given.has('leave-streams') &&

@@ -172,7 +172,10 @@ async function printAndSettle(call: Call, { messages, settle }: Taken, isStopped
   const milliseconds = performance.now() - begun;
   const problem = await settle(printed);
   if (problem !== null)
-    call.printer.note(`warren: some of the last ${printed} messages will be redelivered: ${problem}`);
+    call.printer.note(
+      `warren: some of the last ${printed} messages will be redelivered, because their acknowledgement failed. ` +
+        `A message must be acknowledged before its lease (a time limit) ends. The node reported: ${problem}`,
+    );
   if (printed < messages.length && !isStopped())
     throw new CommandError(`the output was closed: ${countOf(messages.length - printed, 'message')} requeued`);
   return { printed, milliseconds };

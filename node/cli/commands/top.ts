@@ -78,7 +78,7 @@ async function watch<T>(call: Call, view: View<T>): Promise<number> {
           if (error instanceof CommandError) return [error.message];
           throw error;
         });
-      const help = `sorted by ${sort}, refreshed every ${seconds} s. s: change the sort column, q: quit`;
+      const help = `sorted by '${sort}', refreshed every ${seconds} s  [s] change sort column  [q] quit`;
       if (!(await printer.write(`${clear}${[help, ...lines].map(printable).join('\n')}`))) break;
       if ((await keys.next(seconds * 1000)) !== 's') continue;
       const names = Object.keys(view.sorting);

@@ -81,16 +81,16 @@ function progressText({ state, older_nodes: older, machine_version: version }: U
 function holdText({ state, hold }: UpgradeState): string {
   if (hold === null)
     return state === 'replacing'
-      ? 'no hold: once the last node is upgraded, new features are enabled and you cannot roll back. Run "warren upgrade hold" to keep a rollback possible'
-      : 'no hold';
-  const which = state === 'none' ? 'the next upgrade' : 'the upgrade';
+      ? 'once the last node is upgraded, new features are enabled and you cannot roll back. Run "warren upgrade hold" to delay the new features and keep a rollback possible'
+      : 'no hold is set to delay new features';
+  const held = `a hold keeps a rollback possible after ${state === 'none' ? 'the next upgrade' : 'the upgrade'}`;
   if (hold.hours === null)
     return (
-      `${which} is on hold (new features stay disabled) indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +
+      `${held}: new features stay disabled indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +
       'value. Run "warren upgrade hold" to set a time limit'
     );
-  if (hold.until !== null) return `${which} is on hold: new features stay disabled until ${hold.until}`;
-  return `${which} is on hold: new features stay disabled until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
+  if (hold.until !== null) return `${held}: new features stay disabled until ${hold.until}`;
+  return `${held}: new features stay disabled until all nodes have run the new release for ${durationText(hold.hours * 3600)}`;
 }
 
 /** A node of release 0.2 lacks the route. As it still serves, no later version is in force, and the nodes of its release are the older ones. */

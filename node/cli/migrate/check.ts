@@ -255,7 +255,7 @@ class Check {
         },
         {
           what: 'Retained MQTT messages are not part of the definitions, and no RabbitMQ API lists their topics',
-          step: `Run the migration with --retained-topics topics.txt. If RabbitMQ has several nodes, also pass --from-nodes. To create topics.txt, run: ${listCommand} > topics.txt`,
+          step: `Write the topics to a file, then run the migration with --retained-topics topics.txt. If RabbitMQ has several nodes, also pass their management API addresses in --from-nodes. To create topics.txt, run this read-only query on a RabbitMQ node: ${listCommand} > topics.txt`,
         },
       );
     return notes;

@@ -54,15 +54,15 @@ export function createLimitCheck(
           );
       }
       const difference = await compareReached(there, reached, routes, owns);
-      if (difference !== null) return `Warren could drop this queue's dead letters if they reach ${difference}`;
+      if (difference !== null) return `Warren could drop this queue's dead letters. They can be routed to ${difference}`;
       for (const queue of reached.queues) if (hasExpiry(queue)) await target.keepAlive(queue);
       for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);
         if (own !== undefined && name !== start.name && dropsBursts(own))
           note(
-            `many moved messages can expire at the same time, so ${labelOf(own)} may drop some of the dead letters ` +
-              `that it receives. Remove the length limit and TTL of ${labelOf(own)} on both brokers until the ` +
-              'dead letters are consumed',
+            `the dead-letter queue ${labelOf(own)} has a length limit or TTL, so it may drop dead letters if a large ` +
+              'number of moved messages expire at the same time. Remove its length limit and TTL on both brokers ' +
+              'until the dead letters are consumed',
           );
       }
       return null;
@@ -83,8 +83,8 @@ export function createLimitCheck(
       );
     if (dropsHead(own))
       note(
-        `${labelOf(queue)} drops its oldest messages on Warren if the moved messages exceed its maximum length. ` +
-          'Consume the queue on Warren, or remove the limit on both brokers',
+        `if the moved messages exceed the maximum length of queue ${labelOf(queue)}, Warren will drop its oldest ` +
+          'messages. Start consumers on Warren to keep the queue short, or remove the limit on both brokers',
       );
     if (deliveryLimitOf(own) < deliveryLimitOf(queue))
       note(
@@ -125,11 +125,9 @@ async function compareReached(
   for (const queue of queues) {
     if (queue.exclusive) continue;
     const own = owns.queues.get(importedRowOf(queue).name);
-    const stricter =
-      own === undefined
-        ? 'the queue does not exist on Warren: declare it'
-        : await compareQueue(there, queue, own, true);
-    if (stricter !== null) return `${labelOf(queue)}: ${stricter}`;
+    if (own === undefined) return `queue ${labelOf(queue)}, which does not exist on Warren. Declare that queue`;
+    const stricter = await compareQueue(there, queue, own, true);
+    if (stricter !== null) return `queue ${labelOf(queue)}, which differs between the brokers: ${stricter}`;
   }
   return null;
 }
@@ -143,7 +141,7 @@ async function compareQueue(
 ): Promise<string | null> {
   const lesser = lesserKindOf(listed, own);
   if (lesser !== null)
-    return `${lesser}. Delete the queue on Warren once you no longer need its messages. This command then declares the queue again to match the source broker`;
+    return `${lesser}. On Warren, consume any messages that you need from ${labelOf(own)}, then delete that queue. The migration declares it again to match the source broker, at the latest when you rerun this command`;
   const compare = (row: QueueRow) => stricterSettingOf(row, own, getsDeadLetters);
   const { certainDefinition: certain } = listed;
   let queue = listed;
@@ -160,6 +158,6 @@ async function compareQueue(
     [policy, operators].flatMap((name) => (name ? [`'${name}'`] : [])).join(' and ') || 'none';
   return (
     `${stricter}. Policies on Warren: ${policiesOf(own)}; on the source broker: ${policiesOf(queue)}. Change the ` +
-    'policies or arguments so that the queue has the same settings on both brokers'
+    `policies or arguments so that ${labelOf(listed)} has the same settings on both brokers`
   );
 }

@@ -33,8 +33,8 @@ export async function withoutEndangering(
     if (found !== undefined) {
       note(
         `policy '${name}' was not imported, because it could cause ${labelOf(found)} to drop migrated messages. ` +
-          "None of the policy's settings apply on Warren. Review the policy now, and create it on Warren once it can " +
-          'no longer drop migrated messages, for example after they have been consumed',
+          'Until you create the policy on Warren, none of its settings are in effect there. Review the policy now, and ' +
+          'create it once it can no longer drop migrated messages, for example after they have been consumed',
       );
       return false;
     }

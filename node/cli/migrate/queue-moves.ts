@@ -182,11 +182,12 @@ export class QueueMoves {
     const isLimited = Number.isFinite(limit);
     const failedTries = isLimited ? await target.readTries(queue) : 0;
     if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
-      const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'attempt')} failed, and `;
+      const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'attempt')} to move the messages failed, and `;
       throw new QueueLeft(
-        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails, because ` +
-          'the source broker counts each failed attempt as a failed delivery. Fix the cause of any earlier failure, ' +
-          'or raise the limit on the source broker. To accept the risk, add --ignore-delivery-limits',
+        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails. The ` +
+          'source broker counts each failed attempt as a failed delivery, in addition to the failed deliveries that ' +
+          'a message had before the migration. Fix the cause of any earlier failure, or raise the limit on the ' +
+          'source broker. To accept the risk, add --ignore-delivery-limits',
       );
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.

@@ -55,7 +55,9 @@ export async function surveyQueues(
     else if (messages === 0) continue;
     else if (type === 'stream') {
       const records =
-        messages === undefined ? 'the management API reports no record count' : countOf(messages, 'record');
+        messages === undefined
+          ? 'an unknown number of records (the source broker reports no record count)'
+          : countOf(messages, 'record');
       survey.streams.push(`stream ${labelOf(row)}: ${records}`);
     } else if (messages === undefined) survey.pending.push(`${labelOf(row)}: ${uncounted}`);
     else
@@ -112,19 +114,21 @@ export async function surveyExchanges(
   };
   const exchanges = await readDelaying(there);
   const lineOf = (exchange: ExchangeRow, reason: string) =>
-    `exchange ${labelOf(exchange)}: may have delayed messages: ${reason}`;
+    `any delayed messages in exchange ${labelOf(exchange)}: ${reason}`;
   if (totals.messages_delayed !== undefined)
-    return exchanges.map((one) => lineOf(one, `the source cluster reports ${totals.messages_delayed} in total`));
+    return exchanges.map((one) =>
+      lineOf(one, `the total number of delayed messages in the source cluster is ${totals.messages_delayed}`),
+    );
   if (exchanges.length === 0) return [];
   const rows = nodes.length === 0 ? exchanges : (await Promise.all(nodes.map(readDelaying))).flat();
   const missing = await nodesLeftOut(there, nodes);
   return exchanges.flatMap((one) => {
     const count = rows.reduce((sum, row) => sum + (labelOf(row) === labelOf(one) ? (row.messages_delayed ?? 0) : 0), 0);
-    if (count > 0) return lineOf(one, `the exchange reports ${count}`);
+    if (count > 0) return lineOf(one, `the exchange reports ${countOf(count, 'message')}`);
     if (missing.length === 0) return [];
     return lineOf(
       one,
-      `no count is available from ${missing.join(', ')}: set --from-nodes to the management API addresses of all ` +
+      `no count is available from ${missing.join(', ')}. Set --from-nodes to the management API addresses of all ` +
         'source nodes',
     );
   });

@@ -47,7 +47,10 @@ export class RetainedCopies {
     this.#options = options;
     const file = options.given.text('retained-topics');
     if (file !== undefined && readList(file) === null)
-      throw usageError(`--retained-topics ${file}: the file is not the complete output of ${listCommand}`);
+      throw usageError(
+        `--retained-topics ${file}: the file is incomplete or is not a list of topics. To create the file again, ` +
+          `run this read-only query on a RabbitMQ node: ${listCommand} > ${file}`,
+      );
   }
 
   /** Returns a line for each reason why messages may be missing. The list of topics is read again, so the user can update it. */
@@ -110,7 +113,7 @@ export class RetainedCopies {
     if (writtenAt > since && readList(file) !== null) return null;
     return (
       `waiting for an updated ${file}, because MQTT clients may have published retained messages to more topics ` +
-      `since the file was written. Run this on a RabbitMQ node: ${listCommand} > ${file}`
+      `since the file was written. To list the topics again, run this read-only query on a RabbitMQ node: ${listCommand} > ${file}`
     );
   }
 

@@ -143,7 +143,11 @@ export class MigrateTarget {
   async describe(source: QueueRow): Promise<QueueRow> {
     const queue = importedRowOf(source);
     const { status, value } = await this.#ask(queue, pathOf('queues', queue.vhost, queue.name), {});
-    if (status === notFound) throw new Error('the queue has just been deleted on Warren');
+    if (status === notFound)
+      throw new Error(
+        'the queue has just been deleted on Warren, with any messages in it. This command did not delete the ' +
+          'queue, and will try to declare it again',
+      );
     return value as QueueRow;
   }
 
@@ -158,8 +162,8 @@ export class MigrateTarget {
     this.#note(
       isMqttSession(queue)
         ? 'offline MQTT sessions do not expire while this command runs. The expiry timer of each session restarts when the command exits'
-        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. To keep the ` +
-            'queue in use, connect a consumer to it before this command exits',
+        : `${label} and its messages expire on Warren after ${expiry / 1000} seconds without use. This command ` +
+            'resets that timer only while it runs, so connect a consumer to the queue before the command exits',
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
     const repeat = async () => {
@@ -185,7 +189,8 @@ export class MigrateTarget {
     if (answer?.status === created && this.#filled.has(label)) this.deleted.add(label);
     if (own.auto_delete)
       this.#note(
-        `cannot keep ${label} from expiring: the queue is auto-delete, so it expires unless a consumer is connected`,
+        `cannot keep ${label} from expiring: this command cannot reset the expiry timer (x-expires) of an ` +
+          'auto-delete queue. Connect a consumer to the queue on Warren',
       );
     else if (answer !== null && answer.status >= 300)
       this.#note(`cannot keep ${label} from expiring: ${this.#here.refusalOf(answer)}`);
@@ -211,8 +216,9 @@ export class MigrateTarget {
       await this.storeRetained(vhost, { topic, payload }).catch((error: unknown) => {
         if (!(error instanceof QueueLeft)) throw error;
         this.#note(
-          `cannot record which MQTT data was copied in vhost '${vhost}': ${error.message}. If you run the ` +
-            'migration again, MQTT data that clients have since deleted on Warren will be copied again',
+          `cannot record which MQTT data was copied in vhost '${vhost}'. If you run the migration again, MQTT data ` +
+            'that clients have since deleted on Warren will be copied again. The record is saved as a retained ' +
+            `message, and ${error.message}`,
         );
       });
     });
@@ -271,7 +277,8 @@ export class MigrateTarget {
         this.#note(`${labelOf(queue)} is waiting: ${this.#here.refusalOf(answer)}`);
       else {
         const Refusal = answer.status === tooLarge ? TooLarge : QueueLeft;
-        throw new Refusal(`Warren rejected the next message: ${this.#here.refusalOf(answer)}`);
+        const what = question.method === 'POST' ? 'refused to store a message' : 'rejected a request';
+        throw new Refusal(`Warren ${what}: ${this.#here.refusalOf(answer)}`);
       }
       onRetry?.(answer);
       await sleep(wait, undefined, { signal: this.#signal });

@@ -19,7 +19,7 @@ const wholeRights = only(
 );
 const byDefinitions = (what: string) =>
   unsupported(
-    `Warren does not add default ${what} to new virtual hosts. Create them with definitions.file or the management API`,
+    `Warren does not add default ${what} to new virtual hosts. Create the ${what} for each virtual host with definitions.file or the management API`,
   );
 
 const anonymous = 'ANONYMOUS';
@@ -58,7 +58,8 @@ const mechanisms: Rule = (value, others) => {
   if (known.length === 0) return { error: 'must be one of PLAIN, AMQPLAIN, EXTERNAL' };
   if (value === anonymous && others.value('anonymous_login_user') === undefined)
     return {
-      unused: 'anonymous AMQP 0-9-1 clients can log in only if anonymous_login_user is set',
+      unused:
+        'the mechanism ANONYMOUS alone does not let AMQP 0-9-1 clients log in anonymously. To allow that, also set anonymous_login_user in this file',
     };
   if (value === anonymous) return same;
   if (!known.includes(value))

@@ -87,7 +87,7 @@ export const clusterRules: Rules = {
   queue_leader_locator: unused('Warren spreads queue leaders across the nodes automatically'),
   'quorum_queue.property_equivalence.relaxed_checks_on_redeclaration': only(
     ['false'],
-    'Warren rejects a declaration whose queue type differs from that of the existing queue. If clients declare a queue as classic, create it as classic: Warren replicates classic queues too',
+    'Warren rejects a declaration whose queue type differs from that of the existing queue, so a client cannot redeclare a quorum queue as classic. For such clients, use classic queues instead of quorum queues: Warren replicates classic queues too',
   ),
   default_queue_type: (value) =>
     value === 'classic' || value === 'quorum'
@@ -101,7 +101,9 @@ export const clusterRules: Rules = {
   'message_interceptors.': interceptor,
   'channel_interceptor.': unused('Warren does not support plugins'),
   vhost_restart_strategy: unused('virtual hosts do not fail or restart individually in Warren'),
-  'runtime_parameters.': unused('http.value.bytes.max limits the size of each runtime parameter'),
+  'runtime_parameters.': unused(
+    'Warren ignores these settings for runtime parameters. The closest Warren setting is http.value.bytes.max, which limits the size of each parameter',
+  ),
   prevent_startup_if_node_was_reset: unused('Warren always prevents a node that has lost its data from rejoining'),
 
   max_message_size: size('amqp.message.bytes.max'),
