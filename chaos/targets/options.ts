@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { packageFolder } from '../local-cluster.ts';
 import type { Protocol } from '../options.ts';
+import { abilityWords } from '../report/words.ts';
 import type { Ability } from '../types.ts';
 import type { Feature } from '../workload.ts';
 
@@ -34,17 +35,6 @@ export const thisMachine = (): { readonly node: string; readonly platform: strin
   node: process.version,
   platform: `${os.platform()} ${os.release()} ${os.arch()}`,
 });
-
-const abilityWords: Readonly<Record<Ability, string>> = {
-  processes: 'kill, stop or start nodes',
-  pause: 'pause nodes',
-  links: 'inject network faults between nodes',
-  clientLinks: 'inject network faults between clients and nodes',
-  disk: 'inject disk faults',
-  clock: 'change the clocks of nodes',
-  membership: 'add or remove nodes',
-  zones: 'test the loss of a zone',
-};
 
 /** Rejects with the error for a missing ability. */
 export async function missing(target: string, ability: Ability): Promise<never> {

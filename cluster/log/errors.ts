@@ -20,7 +20,7 @@ export type LogErrorCode =
 
 export class LogError extends Error {
   readonly code: LogErrorCode;
-  /** The message without the appended file and offset. They are not appended if this text names the file in quotes. */
+  /** The message without file and offset. */
   readonly detail: string;
   /** Path of the file within the disk; '' if there is none. */
   readonly file: string;
@@ -28,8 +28,7 @@ export class LogError extends Error {
   readonly offset: number;
 
   constructor(code: LogErrorCode, detail: string, file = '', offset = -1) {
-    const isNamed = detail.includes(`"${file}"`);
-    const place = file === '' || isNamed ? '' : offset < 0 ? ` (${file})` : ` (${file} at byte ${offset})`;
+    const place = file === '' ? '' : offset < 0 ? ` (${file})` : ` (${file} at byte ${offset})`;
     super(`${detail}${place}`);
     this.name = 'LogError';
     this.code = code;

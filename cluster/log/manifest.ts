@@ -18,8 +18,6 @@ export const manifestPath = 'manifest';
 export const manifestCopyPath = 'manifest.copy';
 const copies = [manifestPath, manifestCopyPath];
 const temporaryPath = 'manifest.tmp';
-/** Names a copy of the manifest in an error. */
-export const manifestText = (path: string): string => `the file "${path}" (the list of this node's Raft log files)`;
 const manifestVersion = 3;
 
 /** Identifies a sealed file, so that a replacement or a shortened copy is noticed; and names the groups concerned if it is missing. */
@@ -113,7 +111,11 @@ async function readIfReadable(disk: Disk, path: string): Promise<Buffer | LogErr
   try {
     return await disk.readFile(path);
   } catch (error) {
-    return new LogError('corrupt', `${manifestText(path)} cannot be read: ${(error as Error).message}`, path);
+    return new LogError(
+      'corrupt',
+      `the manifest (the list of Raft log files) cannot be read: ${(error as Error).message}`,
+      path,
+    );
   }
 }
 
@@ -121,10 +123,16 @@ function parse(bytes: Buffer, path: string): Manifest | LogError {
   const text = bytes.toString('utf8');
   const lineEnd = text.indexOf('\n');
   const match = /^warren-manifest (\d+) ([0-9a-f]{8})$/.exec(text.slice(0, Math.max(0, lineEnd)));
-  if (match === null) return new LogError('corrupt', `${manifestText(path)} has a damaged first line`, path, 0);
+  if (match === null)
+    return new LogError('corrupt', 'the manifest (the list of Raft log files) has a damaged first line', path, 0);
   const json = text.slice(lineEnd + 1);
   if (crc32(json) !== Number.parseInt(match[2]!, 16))
-    return new LogError('corrupt', `${manifestText(path)} does not match its checksum`, path, lineEnd + 1);
+    return new LogError(
+      'corrupt',
+      'the manifest (the list of Raft log files) does not match its checksum',
+      path,
+      lineEnd + 1,
+    );
   if (Number(match[1]) !== manifestVersion) return new LogError('version', 'unknown manifest version', path);
   return JSON.parse(json) as Manifest;
 }

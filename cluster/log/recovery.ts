@@ -36,7 +36,6 @@ import {
   type Manifest,
   type ManifestFile,
   manifestPath,
-  manifestText,
   readManifest,
   type Truncation,
   writeManifest,
@@ -166,7 +165,7 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
     if ((await disk.list(folder)).length > 0)
       throw new LogError(
         'corrupt',
-        `${manifestText(manifestPath)} is missing, but the directory "${folder}" is not empty. ${remedy}`,
+        `the manifest (the list of Raft log files) is missing, but the directory "${folder}" is not empty. ${remedy}`,
         manifestPath,
       );
   const fresh: Manifest = {
@@ -200,13 +199,13 @@ function checkIdentity(found: Identity, expected: Identity, path: string): void 
   if (found.clusterId !== expected.clusterId)
     throw new LogError(
       'foreign',
-      `according to the file "${path}", the Raft log in the data directory belongs to cluster ${found.clusterId}, but this node belongs to cluster ${expected.clusterId}`,
+      `the Raft log belongs to cluster ${found.clusterId}, but this node belongs to cluster ${expected.clusterId}`,
       path,
     );
   if (found.nodeUuid !== expected.nodeUuid)
     throw new LogError(
       'foreign',
-      `according to the file "${path}", the Raft log in the data directory belongs to node ${found.nodeUuid}, but this is node ${expected.nodeUuid}`,
+      `the Raft log belongs to node ${found.nodeUuid}, but this is node ${expected.nodeUuid}`,
       path,
     );
 }
@@ -285,7 +284,7 @@ async function takeLogFile(
   if (opened.kind === 'newer')
     throw new LogError(
       'corrupt',
-      `${manifestText(manifestPath)} was restored from an old copy: it is older than the log file "${path}". ${remedy}`,
+      `the manifest (the list of Raft log files) was restored from an old copy: it is older than a log file. ${remedy}`,
       path,
     );
   if (opened.kind === 'empty') {

@@ -53,7 +53,6 @@ const changeMilliseconds = 60_000;
 /** How long a command waits for a node that starts. */
 const startMilliseconds = 5_000;
 const answerBytesMax = 512 * 1024 * 1024;
-const tooLargeText = `it is larger than ${answerBytesMax / 1024 / 1024} MiB`;
 
 /** Encodes the names in a path: `pathOf('queues', '/', 'orders')`. Throws for an empty one, which would make it the path of another thing. */
 export function pathOf(...names: readonly string[]): string {
@@ -142,8 +141,7 @@ export class Api {
       const isUnsent = code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH';
       const fate = method === 'GET' || isUnsent ? '' : '. The change may or may not have been applied';
       const hint = isUntrusted(code) ? '. Use --ca-file to specify the CA certificate' : '';
-      const problem = message === tooLargeText ? 'cannot read the response' : 'no response';
-      throw new CommandError(`${problem} from ${this.name}: ${message || code}${hint}${fate}`, CommandExit.noAnswer);
+      throw new CommandError(`no response from ${this.name}: ${message || code}${hint}${fate}`, CommandExit.noAnswer);
     }
   }
 
@@ -210,7 +208,8 @@ async function readBody(response: IncomingMessage): Promise<Answer> {
   let length = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
     length += piece.length;
-    if (length > answerBytesMax) throw new Error(tooLargeText);
+    if (length > answerBytesMax)
+      throw new Error(`the command cannot read responses above ${answerBytesMax / 1024 / 1024} MiB`);
     pieces.push(piece);
   }
   const { statusCode = 0, headers } = response;

@@ -94,7 +94,8 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
     actions: {
       status: {
         words: '',
-        about: 'shows the release of each node, whether a rollback is possible, and whether a hold delays the new features',
+        about:
+          'shows the release of each node, whether a rollback is possible, and whether a hold delays the new features',
       },
       hold: {
         words: '',

@@ -106,18 +106,18 @@ test('a violation counts also in an interrupted run', async () => {
 test.each([
   [
     '{"kind":"outcome","at":1,"publish":0,"outcome":"confirmed"}',
-    'line 5 (outcome) does not refer to an earlier publish event',
+    'line 5 is an event of kind "outcome" that does not refer to an earlier "publish" event',
   ],
   [
     '{"kind":"outcome","at":1,"publish":900,"outcome":"confirmed"}',
-    'line 5 (outcome) does not refer to an earlier publish event',
+    'line 5 is an event of kind "outcome" that does not refer to an earlier "publish" event',
   ],
-  ['{"kind":"open","at":1,"channel":7,"node":1}', 'line 5 (open) has no channel'],
+  ['{"kind":"open","at":1,"channel":7,"node":1}', 'line 5 is an event of kind "open" without a valid "channel" field'],
   [
     '{"kind":"publish","at":1,"id":"a","channel":"c","targets":null,"mandatory":true}',
-    'line 5 (publish) has no targets',
+    'line 5 is an event of kind "publish" without a valid "targets" field',
   ],
-  ['{"kind":"calm"}', 'line 5 (calm) has no time'],
+  ['{"kind":"calm"}', 'line 5 is an event of kind "calm" without a time'],
   ['{"kind":"toString","at":1}', 'line 5 has an unknown kind'],
   ['[1]', 'line 5 is not a JSON object'],
   ['{"kind":"op', 'line 5 is not a JSON object'],

@@ -73,7 +73,7 @@ test.each([
   [['--seed=1.5'], /--seed = "1.5"/],
   [['--nodes', '2'], /--nodes = "2": must be one of 1, 3, 5/],
   [['--rate', 'fast'], /--rate = "fast".*or full/],
-  [['--features', 'dedup'], /the ledger only counts them/],
+  [['--features', 'dedup'], /allows duplicates and only counts them/],
   [['--features', 'magic'], /no such feature; the valid features are dlx, ttl, delay, priorities, streams/],
   [['--target', 'http://h'], /--target = "http:\/\/h": must be local, compose, or AMQP URLs/],
   [['--toxiproxy', 'any'], /--toxiproxy = "any"/],
@@ -160,7 +160,9 @@ describe('the last lines', () => {
   test('name scenarios without a result, the reason, and whether the machine was busy', () => {
     const report = madeUpReport(everyOutcome());
     const inconclusive = report.scenarios.find(({ outcome }) => outcome === 'inconclusive')!;
-    expect(summaryOf(report, idle)).toContainEqual(`${inconclusive.name}: inconclusive: ${inconclusive.reason}`);
+    expect(summaryOf(report, idle)).toContainEqual(
+      `scenario "${inconclusive.name}" was inconclusive: ${inconclusive.reason}`,
+    );
     const counts = { ...report.scenarios[0]!.counts!, confirmed: 32_414, delivered: 31_852 };
     expect(summaryOf({ ...report, scenarios: [{ ...inconclusive, counts }] }, idle)).toContain(
       '562 confirmed messages were not checked, because their queues were not drained',

@@ -105,12 +105,16 @@ describe('the wait for a processor', () => {
         pauseMilliseconds: pause,
         syncMilliseconds: sync,
       });
-    expect(resultOf(scenario(150))).toContain('longest stall 192 ms (goal 300 ms, 150 ms waiting for a CPU)');
+    expect(resultOf(scenario(150))).toContain(
+      'longest stall 192 ms (goal 300 ms, during that stall a node or client waited 150 ms for a CPU)',
+    );
     expect(resultOf(scenario(3))).toContain('longest stall 192 ms (goal 300 ms)');
     expect([machinesPartOf(scenario(null)), machinesPartOf(scenario(9, 9, 9, 9))]).toEqual(['', '']);
-    expect(machinesPartOf(scenario(38, 90))).toBe('38 ms waiting for a CPU, 90 ms of CPU steal time');
+    expect(machinesPartOf(scenario(38, 90))).toBe(
+      'during that stall a node or client waited 38 ms for a CPU and CPU steal time was 90 ms',
+    );
     expect(machinesPartOf(scenario(0, 0, 45, 140))).toBe(
-      '45 ms with the whole machine paused, 140 ms to sync 512 bytes to disk',
+      'during that stall the whole machine froze for 45 ms and a separate 512-byte test write waited 140 ms for the disk',
     );
   });
 });

@@ -203,7 +203,7 @@ describe('junit', () => {
     expect(elements).toEqual([[], ['failure'], [], ['error'], ['skipped']]);
     const failure = find(suites, 'failure')[0]!;
     expect(failure.attributes).toEqual({ type: 'lost', message: '3 violations: lost, order' });
-    expect(textOf(failure)).toContain('lost: run/p0/77 was confirmed');
+    expect(textOf(failure)).toContain('lost message: run/p0/77 was confirmed');
     const properties = find(cases[1]!, 'property').map(({ attributes }) => [attributes.name, attributes.value]);
     expect(Object.fromEntries(properties)).toMatchObject({
       seed: '42',

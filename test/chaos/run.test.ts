@@ -53,7 +53,7 @@ describe('the result of a scenario', () => {
     const ending = endingOf({ verdict: checkHistory(history.events), trouble: 'the cluster did not come back' });
     const { outcome, reason, violations } = conclude(ending);
     expect(outcome).toBe('violation');
-    expect(reason).toMatch(/^lost: m\/1 was confirmed/);
+    expect(reason).toMatch(/^lost message: m\/1 was confirmed/);
     expect(violations.length).toBe(1);
     expect(exitCodeOf({ outcome: outcomeOf([{ outcome: 'pass' }, { outcome }]) })).toBe(1);
   });
@@ -66,7 +66,7 @@ describe('the result of a scenario', () => {
     const lost = { kind: 'lost', place: 0, subject: 's: p1.0:7', text: 'was confirmed' } as const;
     expect(conclude(endingOf({ drained: { ...drained, violations: [lost] } }))).toMatchObject({
       outcome: 'violation',
-      reason: 'lost: s: p1.0:7 was confirmed',
+      reason: 'lost message: s: p1.0:7 was confirmed',
     });
   });
 
@@ -138,7 +138,7 @@ test('a scenario that the target does not support is skipped with the reason, an
   );
   expect(report.scenarios.map(({ outcome, reason }) => [outcome, reason])).toEqual([
     ['skipped', 'needs 3 nodes, but the target has 1'],
-    ['skipped', 'needs pause, which the local target does not support here'],
+    ['skipped', `this run's target ("local") does not allow the test to pause nodes`],
   ]);
   expect(report.outcome).toBe('inconclusive');
   expect(target.done).toEqual(['close']);

@@ -134,7 +134,7 @@ describe('the docker compose target', { timeout: 60_000 }, () => {
       'unpause node1',
       'start node2',
     ]);
-    await expect(found.join()).rejects.toThrow('does not support the ability "membership"');
+    await expect(found.join()).rejects.toThrow('cannot add or remove nodes');
   });
 
   it('applies faults to links through the existing proxies, and heals them at the end', async () => {
@@ -164,6 +164,6 @@ describe('the docker compose target', { timeout: 60_000 }, () => {
     peer = 'node2:25672';
     const found = await open();
     expect(found.abilities.has('links')).toBe(false);
-    await expect(found.link(1, 2, { kind: 'cut' })).rejects.toThrow('does not support the ability "links"');
+    await expect(found.link(1, 2, { kind: 'cut' })).rejects.toThrow('cannot inject network faults between nodes');
   });
 });

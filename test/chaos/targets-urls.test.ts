@@ -56,8 +56,10 @@ describe('a list of AMQP URLs', { timeout: 60_000 }, () => {
   });
 
   it('refuses all other faults', async () => {
-    await expect(target.kill(1)).rejects.toThrow('a list of AMQP URLs does not support the ability "processes"');
-    await expect(target.link(1, 2, { kind: 'cut' })).rejects.toThrow('does not support the ability "links"');
+    await expect(target.kill(1)).rejects.toThrow(
+      'cannot kill, stop or start nodes when the target is a list of AMQP URLs',
+    );
+    await expect(target.link(1, 2, { kind: 'cut' })).rejects.toThrow('cannot inject network faults between nodes');
     expect(target.isRunning(1)).toBe(true);
   });
 });
@@ -68,7 +70,9 @@ it('TLS URLs have no proxies, so no faults are possible', async () => {
   expect(target.abilities.size).toBe(0);
   expect(target.nodes.map(({ name }) => name)).toEqual(['127.0.0.1:5671', '127.0.0.1:1']);
   expect(target.nodes.map(({ url }) => url)).toEqual(urls);
-  await expect(target.clientLink(1, true, null)).rejects.toThrow('does not support the ability "clientLinks"');
+  await expect(target.clientLink(1, true, null)).rejects.toThrow(
+    'cannot inject network faults between clients and nodes',
+  );
   await target.close();
 });
 

@@ -155,7 +155,7 @@ describe('on a terminal', () => {
     }
     const text = terminal.rows.join('\n');
     expect(text).toContain('✗ partition-leader: violation');
-    expect(text).toContain('    lost: run/p0/77 was confirmed and never delivered from q-a');
+    expect(text).toContain('    lost message: run/p0/77 was confirmed and never delivered from q-a');
     expect(text).toContain('? kill-all: inconclusive');
     expect(text).toContain('- clock-jumps: skipped: this target cannot do it: clock');
     tell(view, 6, { ends: false });

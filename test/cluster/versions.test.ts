@@ -95,7 +95,7 @@ describe('a machine version', () => {
     await cluster.clock.run(5_000);
     expect(cluster.node(3).cluster.isReady).toBe(false);
     expect(groupOf(cluster.node(3), 0).halted).toContain(
-      'needs machine version 2, but this node only supports versions up to 1',
+      'needs a newer release of Warren (state-machine version 2; this node supports up to 1)',
     );
     await publish(cluster, 1, 'a', 20);
     await upgrade(cluster, 3);

@@ -215,7 +215,9 @@ describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release',
     const received = await sqs.call('ReceiveMessage', { ...queue, VisibilityTimeout: 3_600 });
 
     expect(await stateOf(first)).toMatchObject({ state: 'none', hold: null });
-    expect(await warren(first, 'upgrade hold --hours 2')).toContain('the next upgrade is on hold');
+    expect(await warren(first, 'upgrade hold --hours 2')).toContain(
+      'a hold keeps a rollback possible after the next upgrade',
+    );
     await replace(first);
     for (const node of [first, second])
       await expect.poll(() => stateOf(node)).toMatchObject({ state: 'replacing', older_nodes: ['n2', 'n3'] });

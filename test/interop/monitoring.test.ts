@@ -270,8 +270,8 @@ describe('monitoring tools', () => {
         expect.objectContaining({
           kind: 'queue-destroys-messages',
           object: { kind: 'queue', vhost: 'shop', name: 'short' },
-          text: 'Queue short destroyed 4 messages that no consumer had processed',
-          cause: '3 dropped at the length limit, 1 deleted with the queue',
+          text: "Warren discarded 4 unprocessed messages from queue 'short'",
+          cause: '3 messages dropped at the length limit, 1 message deleted with the queue',
         }),
       );
     const { received, present, removed } = await get('message-balance', 3);

@@ -69,7 +69,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const name of names)
       context
         .expect(out)
-        .toMatch(new RegExp(`not migrated: '${name}'.* it is ${name} on Warren, unlike on the source broker`));
+        .toMatch(new RegExp(`not migrated: '${name}'.* '${name}' is ${name} on Warren, unlike on the source broker`));
     context.expect(code).toBe(1);
 
     for (const name of names) await channel.deleteQueue(name);
@@ -86,7 +86,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await put(http, 'own', '^work', 0, { 'max-length': 1 });
     await fill('work', {}, []);
     await fill('wait', {}, numbers(3));
-    const out = context.expect.stringMatching(/'wait'.*dead letters if they reach 'work'.*max-length is 1 on Warren/);
+    const out = context.expect.stringMatching(
+      /'wait'.*dead letters\. They can be routed to queue 'work'.*max-length is 1 on Warren/,
+    );
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     context.expect(await countThere('wait')).toBe(3);
 
@@ -160,7 +162,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await channel.deleteQueue('own');
     await channel.bindQueue('short', 'amq.fanout', '');
     const errors = context.expect.stringMatching(
-      /^(?=.*expire at the same time, so 'short' in 'retry' may exceed)(?=.*'retry' in 'retry': if moved messages expire .* a different order)/s,
+      /^(?=.*dead-letter queue 'short' in 'retry' has a length limit or TTL.*expire at the same time)(?=.*'retry' in 'retry': if moved messages expire .* a different order)/s,
     );
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
     for (const queue of queues) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(5)]);
@@ -202,7 +204,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { fill, migrate } = await prepare('lengths', context);
     await fill('dropping', { maxLength: 5 }, ['a']);
     await fill('refusing', { maxLength: 5, overflow: 'reject-publish' }, ['a']);
-    const errors = context.expect.stringMatching(/^'dropping' in 'lengths' drops its oldest messages on Warren .*\n$/);
+    const errors = context.expect.stringMatching(
+      /^if the moved .* of queue 'dropping' in 'lengths', Warren will drop its oldest messages.*\n$/,
+    );
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
   });
 

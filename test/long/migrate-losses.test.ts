@@ -135,7 +135,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     link.addToxic(cut);
     for (let run = 0; run < 3; run++) {
       const command = migrate();
-      await until(() => /'cut'.*2 attempts failed.*--ignore-delivery-limits/.test(command.errors()));
+      await until(() =>
+        /'cut'.*2 attempts to move the messages failed.*--ignore-delivery-limits/.test(command.errors()),
+      );
       command.kill('SIGKILL');
       await command.ended;
     }
@@ -218,7 +220,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const line of [
       "'held' in 'left': 1 message: cannot be moved yet (unacknowledged",
       "'own' in 'left': the queue is exclusive",
-      "'large' in 'left': 1 message: Warren rejected",
+      "'large' in 'left': 1 message: Warren refused to store a message",
       "'single' in 'left': 2 messages: the queue has consumers on the source broker",
       "'short' in 'left': 2 messages: the queue has consumers on the source broker",
     ])
@@ -418,7 +420,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context
       .expect(errors)
       .toContain(
-        "migration incomplete: queues deleted on Warren after messages were moved to them: 'deleted' in 'expires'\n",
+        "migration incomplete: messages may be lost, because these queues were deleted on Warren after messages were moved to them: 'deleted' in 'expires'\n",
       );
   });
 
@@ -451,7 +453,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(() => command.out().includes('the queue has consumers on the source broker'), 60_000);
     await channel.deleteQueue('jobs');
     const errors = context.expect.stringContaining(
-      "migration incomplete: non-empty queues that expired or were deleted on the source broker: 'jobs'",
+      "migration incomplete: messages may be lost, because these non-empty queues expired or were deleted on the source broker: 'jobs'",
     );
     context.expect(await command.ended).toMatchObject({ code: 1, errors });
   });
@@ -556,9 +558,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await connection.close();
     await until(async () => Object((await askApi(http, 'GET', 'overview')).value.queue_totals).messages_delayed === 1);
     const command = startMigrate(http, cluster().nodes[0]!.http, ['--vhost', 'delayed', ...shortTimeout]);
-    const out = context.expect.stringContaining(
-      "not migrated: exchange 'later' in 'delayed': may have delayed messages",
-    );
+    const out = context.expect.stringContaining("not migrated: any delayed messages in exchange 'later' in 'delayed'");
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
@@ -599,7 +599,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context
       .expect(errors)
       .toMatch(
-        /migration incomplete: queues deleted on Warren after .*'deleted' in 'refused'.*the last import failed/s,
+        /migration incomplete: .* these queues were deleted on Warren after .*'deleted' in 'refused'.*the last import failed/s,
       );
   });
 

@@ -383,7 +383,7 @@ test('exchanges that are not durable come along, and with them their delayed mes
   await succeed(restored, `restore ${folder}`);
   await expect.poll(async () => `${await drain(restored.amqp, 'due')}`).toBe('8000');
   const migrated = await start({ nodes: 1 });
-  const named = { code: 1, out: expect.stringMatching(/not migrated: exchange 'later' .* may have delayed messages/) };
+  const named = { code: 1, out: expect.stringMatching(/not migrated: any delayed messages in exchange 'later' /) };
   expect(await startMigrate(old.http, migrated.http, ['--once', '--timeout', '2'], 1).ended).toMatchObject(named);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
@@ -411,9 +411,9 @@ test('a backup names the dead letters that a node has routed by outdated binding
   await old.rescue(stale, latest);
   await expect.poll(async () => (await askApi(stale.http, 'GET', 'queues/%2F/retry')).value.messages_ready).toBe(0);
   const { code, errors } = await warren(latest, `backup ${newFolder()} --survivors ${stale.http}`);
-  expect([code, errors]).toEqual([1, expect.stringMatching(/were routed by the older bindings of .*: 1\b/)]);
+  expect([code, errors]).toEqual([1, expect.stringMatching(/routed them with outdated bindings.*: 1\b/)]);
   const folder = newFolder();
-  expect((await warren(stale, `backup ${folder}`)).errors).not.toContain('older bindings');
+  expect((await warren(stale, `backup ${folder}`)).errors).not.toContain('outdated bindings');
   await succeed(fresh, `restore ${folder} --queue first --as found`);
   expect(`${await drain(fresh.amqp, 'found')}`).toBe('letter');
 });
@@ -470,9 +470,9 @@ test('a backup names what an earlier backup has beyond the survivor', async () =
   for (const line of [`backup ${folder}`, `backup ${folder} --full`]) {
     const { code, errors } = await warren(stale, line);
     expect(code).toBe(1);
-    expect(errors).toContain(`stream 'events' ends before offset 1, but in backup ${id} it ends before offset 2`);
+    expect(errors).toContain(`'events' from offset 1 onward, but the earlier backup ${id} has records up to offset 1`);
     for (const what of ["stream 'young'", "queue 'orders'"])
-      expect(errors).toContain(`only backup ${id} contains ${what}`);
+      expect(errors).toContain(`do not have ${what}, but the earlier backup ${id} does`);
   }
 });
 
@@ -497,7 +497,7 @@ test('a backup names the queues that are younger than the only copy of their sha
   await old.rescue(stale, latest);
   const [folder, fresh] = [newFolder(), await start({ nodes: 1 })];
   const { errors } = await warren(latest, `backup ${folder} --survivors ${stale.http}`);
-  expect(errors).toContain('is newer than');
+  expect(errors).toContain('had not yet learned that the queue exists');
   await succeed(fresh, `restore ${folder}`);
   for (const name of names)
     expect(`${await drain(fresh.amqp, name)}`).toBe(errors.includes(`queue '${name}'`) ? '' : name);

@@ -70,7 +70,7 @@ test('a restore refuses a target with messages, and a repeated one adds none', a
     expect(await succeed(site, `restore ${folder} --queue orders --as again`)).toMatchObject({ repeated });
   expect(await bodiesOf('again')).toEqual(numbers(0, 100));
   expect((await warren(site, `restore ${folder} --queue orders --as again`)).errors).toContain(
-    'already received 100 of these messages in an earlier restore, and now has 0',
+    "skipping 100 messages that an earlier restore already added to queue 'again'. At least 100 of them have left",
   );
   await succeed(site, 'topics create six --partitions 6');
   expect((await warren(site, `restore ${folder} --topic events --as six`)).errors).toContain(

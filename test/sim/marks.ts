@@ -72,7 +72,7 @@ export function markLog(marks: Marks, event: string): void {
   if (event === 'a node is joining the cluster') marks.hit('node joined');
   if (event.startsWith('a replica has moved to another node')) marks.hit('replica moved away');
   if (event === 'creating shards') marks.hit('group made');
-  if (event.startsWith('a shard no longer accepts new queues')) marks.hit('group sealed');
+  if (event.startsWith('a shard (Raft group) no longer accepts new queues')) marks.hit('group sealed');
   if (event.includes('giving up leadership')) marks.hit('leadership given up by a disk');
 }
 

@@ -372,7 +372,7 @@ class Run {
     if (event.startsWith('a replica has moved to another node')) this.#isDropping = true;
     if (event.startsWith('stream records on this node are damaged') && !this.#damaged.has(node))
       this.#pendingError ??= new ViolationError('damage', `node ${node} lost a segment of group ${group}: ${error}`);
-    if (event === 'group' && stack !== undefined && !this.#damaged.has(node))
+    if (event.startsWith('this node has stopped its replica') && stack !== undefined && !this.#damaged.has(node))
       this.#pendingError ??= new ViolationError('halt', `node ${node} halted group ${group}: ${error}\n${stack}`);
   }
 

@@ -31,7 +31,7 @@ describe.skipIf(hasNoBrowser)('the pages of consumer groups', () => {
     await page.getByRole('button', { name: 'Reset offsets…' }).click();
     await page.getByLabel('Reset to').fill('soon');
     await page.getByRole('button', { name: 'Reset offsets', exact: true }).click();
-    await page.getByRole('alert').getByText('to is "soon", but must be earliest, latest').waitFor();
+    await page.getByRole('alert').getByText(`'to' is "soon", but must be earliest, latest`).waitFor();
     await page.getByLabel('Reset to').fill('2');
     await page.getByRole('button', { name: 'Reset offsets', exact: true }).click();
     await page.getByText('Empty, no members, 8 records behind').waitFor();

@@ -3,13 +3,11 @@
 import { isStream, type MetadataView, type QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 
-/** The operations that get RabbitMQ's error text, which clients parse. */
-const amqpMethods = new Set(['basic.get', 'queue.purge']);
-
 /** Returns the error for an operation that works with queues only, or null. */
 export function streamRefusal(metadata: MetadataView, queue: QueueRecord, operation: string): BrokerError | null {
   if (!isStream(metadata, queue.shard)) return null;
-  if (amqpMethods.has(operation)) return notForStreams(queue, operation);
+  // Clients parse RabbitMQ's text for AMQP methods.
+  if (operation === 'basic.get' || operation === 'queue.purge') return notForStreams(queue, operation);
   const text = `queue '${queue.name}' in vhost '${queue.vhost}' is a stream, and streams do not support ${operation}`;
   return new BrokerError('not-implemented', text);
 }

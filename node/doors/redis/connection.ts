@@ -561,9 +561,7 @@ export class RedisConnection
     this.#leaving = new Backlog(this.service, this.host);
     this.#leaving.add(this);
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>
-      this.#abort(
-        new BrokerError('resource-error', `dropped the last commands that the client sent, because ${why}`),
-      ),
+      this.#abort(new BrokerError('resource-error', `dropped the last commands that the client sent, because ${why}`)),
     );
     this.login.lists?.leave();
     this.#resumeWriting();

@@ -101,7 +101,7 @@ describe.each(diskKinds)('log on disk: $name', ({ create, extraBytes }) => {
     await append(log, write(1, { entries: entries(1, 1, 5, 1), hardState }));
     log.createGroup(1, 11, origin);
     expect(log.has(1, 5)).toBe(true);
-    expect(() => log.createGroup(1, 10, origin)).toThrowError(/belongs to replica 11/);
+    expect(() => log.createGroup(1, 10, origin)).toThrowError(/belongs to the node with ID 11/);
     log.createGroup(1, 12, origin);
     expect(log.has(1, 5)).toBe(false);
     await append(log, write(1, { entries: entries(1, 1, 2, 7) }));

@@ -76,10 +76,12 @@ describe('a shard', () => {
     young.lead();
     const before = bytesOf(old.machine);
     expect(() => old.machine.restore(bytesOf(young.machine))).toThrow(
-      'the snapshot needs machine version 2, but this node only supports versions up to 1',
+      'the snapshot needs a newer release of Warren (state-machine version 2; this node supports up to 1)',
     );
     old.version = 2;
-    expect(() => old.lead()).toThrow('an entry needs machine version 2, but this node only supports versions up to 1');
+    expect(() => old.lead()).toThrow(
+      'an entry needs a newer release of Warren (state-machine version 2; this node supports up to 1)',
+    );
     expect(bytesOf(old.machine).equals(before)).toBe(true);
   });
 });
@@ -190,9 +192,9 @@ describe('the metadata', () => {
       expect([bench.machine.version, bench.machine.due]).toEqual([2, 0]);
     }
     expect(bytesOf(joined.machine).equals(bytesOf(young.machine))).toBe(true);
-    expect(() => old.machine.restore(bytesOf(young.machine))).toThrow('needs machine version 2');
+    expect(() => old.machine.restore(bytesOf(young.machine))).toThrow('state-machine version 2;');
     old.version = 2;
-    expect(() => old.runAs(1, 2, [knows(2, 1, 2)])).toThrow('needs machine version 2');
+    expect(() => old.runAs(1, 2, [knows(2, 1, 2)])).toThrow('state-machine version 2;');
   });
 });
 

@@ -257,7 +257,7 @@ describe('A node that joins', () => {
     for (const name of ['n4', 'n5', 'n6', 'n7'])
       cluster.bench.run({ kind: 'joinNode', name, uuid: name, address: at(name), replaces: null });
     expect(await cluster.refusal('n8')).toContain(
-      'a cluster of more than 7 nodes is available once every node runs this release (not yet upgraded: n1, n2, n3, n4, n5, n6, n7)',
+      'support for more than 7 nodes is available once every node runs this release (not yet upgraded: n1, n2, n3, n4, n5, n6, n7)',
     );
   });
 
@@ -292,13 +292,13 @@ describe('A node that joins', () => {
 
     const asked = cluster.ask('n1/2', { ...process, uuid: 'of an empty folder' });
     await cluster.run(1_000);
-    expect(asked.joining.waitingFor()).toContain('n1/2 is still running with different data');
+    expect(asked.joining.waitingFor()).toContain("'n1/2' (an additional process of this node) is still running");
     const stateOf = (node: number) => cluster.bench.machine.member(node)?.state;
     expect(stateOf(4)).toBe('member');
 
     cluster.down.add(4);
     await cluster.run(1_000);
-    expect(asked.joining.waitingFor()).toContain('broker process n1/2 has lost its data');
+    expect(asked.joining.waitingFor()).toContain("'n1/2' (an additional process of this node) has lost its data");
     expect([stateOf(4), asked.outcome]).toEqual(['leaving', null]);
 
     cluster.bench.run({ kind: 'memberGone', node: 4 });

@@ -29,7 +29,7 @@ it('tells once that publishers wait, however often the lease is lost, and once t
   clock.advance(60_000);
   expect(warnings).toEqual([
     '1: metadata lease lost; publishers are blocked until the cluster confirms that this node has the current queues and bindings {}',
-    '37: metadata lease regained; this node can route messages again, and publishers are unblocked {"seconds":32}',
+    `37: metadata lease (this node's permission to route messages) regained; publishers are unblocked ('seconds' is the length of the interruption) {"seconds":32}`,
   ]);
   lose(1_200);
   clock.advance(5_000);

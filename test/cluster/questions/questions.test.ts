@@ -257,7 +257,7 @@ test('a question that is too large, or answered already, is an error of its call
   const cluster = await started(931);
   const { cluster: node } = cluster.node(1);
   await expect(node.ask('who', 'x'.repeat(100_000), { milliseconds: 100 })).rejects.toThrow(
-    'RPC request who is 100002 bytes; the limit is 65536',
+    "the internal RPC request 'who' is too large: 100002 bytes, and the limit is 65536",
   );
   node.answer('who', () => 1);
   expect(() => node.answer('who', () => 2)).toThrow('RPC who already has a handler');

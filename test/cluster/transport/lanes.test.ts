@@ -132,7 +132,9 @@ describe('outgoing lane', () => {
     connection.onData(Buffer.from([0, 0]));
     expect(told).toEqual([]);
     connection.onData(frame(1, 3));
-    expect(told).toEqual(['the peer sent frames on a connection that it did not open']);
+    expect(told).toEqual([
+      'protocol violation: the peer sent frames on a one-way connection from this node to the peer',
+    ]);
     expect(connection.closed).toBe(1);
   });
 

@@ -490,7 +490,7 @@ describe('transport: identity', () => {
     const cases: [Partial<TransportOptions>, string][] = [
       [{ secret: 'guess' }, 'wrong cluster secret'],
       [{ clusterId: 'other' }, 'the nodes belong to different clusters'],
-      [{ nodeName: 'impostor' }, 'node 2 is known as n2, not impostor'],
+      [{ nodeName: 'impostor' }, "a node named 'impostor' claims node ID 2, but that ID belongs to 'n2'"],
     ];
     for (const [changes, reason] of cases) {
       const { start, clock } = simulate([1, 2]);

@@ -12,12 +12,12 @@ import { runLine } from '../../support/command-line.ts';
 const nowhere = { WARREN_CLI_HTTP: '127.0.0.1:1' };
 
 it.each([
-  [['purge', ''], 'purge: QUEUE is empty'],
-  [['queues', 'delete', ''], 'queues delete: QUEUE is empty'],
+  [['purge', ''], 'purge: the argument QUEUE is an empty string'],
+  [['queues', 'delete', ''], 'queues delete: the argument QUEUE is an empty string'],
   [['queues', 'delete', 'orders', '--vhost', ''], '--vhost is empty'],
-  [['users', 'add', 'anna', ''], 'users add: TAG is empty'],
-  [['bindings', 'add', 'events', ''], 'bindings add: QUEUE is empty'],
-  [['definitions', 'export', ''], 'definitions export: FILE is empty'],
+  [['users', 'add', 'anna', ''], 'users add: the argument TAG is an empty string'],
+  [['bindings', 'add', 'events', ''], 'bindings add: the argument QUEUE is an empty string'],
+  [['definitions', 'export', ''], 'definitions export: the argument FILE is an empty string'],
   [['publish', '', 'order 1'], 'publish: KEY is empty'],
 ])('refuses an empty name: %j', async (line, problem) => {
   const { code, errors } = await runLine(line, nowhere);

@@ -91,13 +91,13 @@ it('p cuts that node off, then the next one, and r reconnects them', async () =>
   expect(await told('true')).toBe('n3');
   terminal.write('p');
   expect(await line(/^p:/)).toBe(
-    'p: n2, which leads 2 of 4 Raft groups, is cut off from the other nodes, but not from its clients. There is no quorum with 1 of 3 nodes, so publishes are not confirmed. Press r to reconnect it',
+    'p: n2, which leads 2 of 4 Raft groups, is cut off from the other nodes, but not from its clients. The rest of the cluster (1 of 3 nodes) has no quorum either, so no node can confirm publishes. Press r to reconnect it',
   );
   expect(await told('true')).toBe('n2');
   terminal.write('rr');
   expect(await line(/^r:/)).toBe('r: n2, n3 can reach the other nodes again');
   expect([await told('false'), await told('false')].sort()).toEqual(['n2', 'n3']);
-  expect(await line(/^r:/)).toBe('r: no node is cut off');
+  expect(await line(/^r:/)).toBe('r: there is nothing to reconnect: no node has been disconnected with the p key');
 });
 
 it('a node that was cut off and died is connected after its restart', async () => {
@@ -106,14 +106,14 @@ it('a node that was cut off and died is connected after its restart', async () =
   await line(/^k: kill -9 n1/);
   await line(/^n1 is back/);
   terminal.write('r');
-  expect(await line(/^r:/)).toBe('r: no node is cut off');
+  expect(await line(/^r:/)).toBe('r: there is nothing to reconnect: no node has been disconnected with the p key');
 });
 
 it('tells when there is no node for a fault', async () => {
   const { terminal } = await ready(1, '');
   terminal.write('kpx');
-  expect(await line(/^k:/)).toBe('k: no node is a leader right now');
-  expect(await line(/^p:/)).toBe('p: the cluster has only one node');
+  expect(await line(/^k:/)).toBe('k: cannot kill the leader: no node is a leader right now');
+  expect(await line(/^p:/)).toBe('p: cannot disconnect the leader: the cluster has only one node');
   terminal.write('?');
   expect(await line(/^keys:/)).toBe('keys: k kill the leader  p cut the leader off  r reconnect it  q quit');
 });

@@ -40,7 +40,7 @@ it('nodes with several processes do not move to other ports', async () => {
   const further = join(first.config.dataFolder, processesFolder, '2');
   mkdirSync(further, { recursive: true });
   writeFileSync(join(further, 'identity'), '');
-  await expect(prepared()).rejects.toThrow(`cannot change their ports; the nodes last ran with --port ${first.port}`);
+  await expect(prepared()).rejects.toThrow(`uses the old ports, then start again with --port ${first.port}`);
   first.release();
   expect((await prepared()).port).toBe(first.port);
 });

@@ -60,15 +60,18 @@ describe('dead letters', () => {
     [{}, null],
     [{ bindings: [binding('dead', 'next', 'exchange'), binding('dead', 'd')] }, null],
     [{ exchanges: [exchange('dead', { arguments: { 'alternate-exchange': 'spare' } })] }, null],
-    [{ exchanges: [] }, 'it does not exist on Warren'],
-    [{ exchanges: [{ ...dead, type: 'topic' }] }, "its type is 'topic' on Warren, but 'direct' on the source broker"],
-    [{ exchanges: [{ ...dead, durable: false }] }, 'it is not durable on Warren, unlike on the source broker'],
-    [{ exchanges: [{ ...dead, auto_delete: true }] }, 'it is auto-delete on Warren, unlike on the source broker'],
+    [{ exchanges: [] }, 'that exchange exists only on the source broker'],
+    [
+      { exchanges: [{ ...dead, type: 'topic' }] },
+      "that exchange has the type 'topic' on Warren, but the type 'direct' on the source broker",
+    ],
+    [{ exchanges: [{ ...dead, durable: false }] }, "'dead' is not durable on Warren, unlike on the source broker"],
+    [{ exchanges: [{ ...dead, auto_delete: true }] }, "'dead' is auto-delete on Warren, unlike on the source broker"],
     [
       { exchanges: [exchange('dead')] },
-      "alternate-exchange is not set on Warren, but 'spare' on the source broker. The exchange's policy on Warren is not set",
+      "alternate-exchange is not set on Warren, but is set to 'spare' on the source broker. On Warren, the exchange has no policy",
     ],
-    [{ bindings: [] }, "its binding to 'next' does not exist on Warren"],
+    [{ bindings: [] }, "a binding from exchange 'dead' to 'next' is missing on Warren"],
   ])('with %j here: %s', (changes, expected) => {
     expect(there.differenceOf(dead, new DeadLetterRoutes({ ...lists, ...changes }))).toBe(expected);
   });

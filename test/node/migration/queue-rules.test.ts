@@ -44,22 +44,30 @@ describe('a queue is stricter here', () => {
     [{}, { 'max-length-bytes': 0 }, 'max-length-bytes is 0 on Warren, but not set on the source broker'],
     [{}, { ...refusing, 'message-ttl': 5 }, 'message-ttl is 5 on Warren, but not set on the source broker'],
     [{}, { expires: 5 }, 'expires is 5 on Warren, but not set on the source broker'],
-    [refusing, { 'max-length': 5 }, "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker"],
-    [letters, {}, "dead-letter-exchange is not set on Warren, but 'x' on the source broker"],
-    [letters, { 'dead-letter-exchange': '' }, "dead-letter-exchange is '' on Warren, but 'x' on the source broker"],
+    [
+      refusing,
+      { 'max-length': 5 },
+      "overflow is set to 'drop-head' on Warren, but is set to 'reject-publish' on the source broker",
+    ],
+    [letters, {}, "dead-letter-exchange is not set on Warren, but is set to 'x' on the source broker"],
+    [
+      letters,
+      { 'dead-letter-exchange': '' },
+      "dead-letter-exchange is set to '' on Warren, but is set to 'x' on the source broker",
+    ],
     [
       letters,
       { ...letters, 'dead-letter-routing-key': 'k' },
-      "dead-letter-routing-key is 'k' on Warren, but not set on the source broker",
+      "dead-letter-routing-key is set to 'k' on Warren, but is not set on the source broker",
     ],
     [letters, letters, null],
     [{ 'max-length': 5 }, { 'max-length': 5, overflow: 'drop-head' }, null],
     [safe, safe, null],
-    [safe, letters, "dead-letter-strategy is not set on Warren, but 'at-least-once' on the source broker"],
+    [safe, letters, "dead-letter-strategy is not set on Warren, but is set to 'at-least-once' on the source broker"],
     [
       safe,
       { ...safe, overflow: 'drop-head' },
-      "overflow is 'drop-head' on Warren, but 'reject-publish' on the source broker",
+      "overflow is set to 'drop-head' on Warren, but is set to 'reject-publish' on the source broker",
     ],
     [{}, letters, null],
   ])('with %j there and %j here: %s', (there, here, expected) => {
@@ -78,11 +86,15 @@ describe('a queue is stricter here', () => {
   it.each([
     [refusing, refusing, null],
     [{}, refusing, 'max-length is 5 on Warren, but not set on the source broker'],
-    [{ 'max-length': 5 }, refusing, "overflow is 'reject-publish' on Warren, but 'drop-head' on the source broker"],
+    [
+      { 'max-length': 5 },
+      refusing,
+      "overflow is set to 'reject-publish' on Warren, but is set to 'drop-head' on the source broker",
+    ],
     [
       { ...refusing, overflow: 'reject-publish-dlx' },
       refusing,
-      "overflow is 'reject-publish' on Warren, but 'reject-publish-dlx' on the source broker",
+      "overflow is set to 'reject-publish' on Warren, but is set to 'reject-publish-dlx' on the source broker",
     ],
   ])('for dead letters, with %j there and %j here: %s', (there, here, expected) => {
     expect(stricterSettingOf(withPolicy(there), withPolicy(here), true)).toBe(expected);
@@ -91,7 +103,7 @@ describe('a queue is stricter here', () => {
   it('by the age of records, if it is a stream', () => {
     const [stream, aging] = [{ ...queue, type: 'stream' }, withPolicy({ 'max-age': '1s' })];
     expect(stricterSettingOf(stream, { ...aging, ...stream })).toBe(
-      "max-age is '1s' on Warren, but different or not set on the source broker",
+      "max-age of stream 'q' is '1s' on Warren, but is different or not set on the source broker",
     );
     expect(stricterSettingOf(queue, aging)).toBeNull();
   });

@@ -341,6 +341,6 @@ it('opens the folder of a second cluster only for a rescue, until its mark is de
   expect(error).toContain('formed a second cluster');
   expect(checkDataFolder(config())).toBe(error);
   expect(checkDataFolder(config('--cluster.rescue', 'accept-loss'))).toBeNull();
-  unlinkSync(error.split(' delete ')[1]!);
+  unlinkSync(error.split(' delete the marker file ')[1]!);
   expect(checkDataFolder(config())).toBeNull();
 });

@@ -553,7 +553,7 @@ describe('a repeated report of the state', () => {
     expect(() => script.machine.restore(version)).toThrow('version 9');
     expect(() => script.machine.restore(bytes.subarray(0, bytes.length - 1))).toThrow('too early');
     expect(() => script.machine.restore(Buffer.concat([bytes, Buffer.alloc(1)]))).toThrow('longer');
-    expect(() => script.machine.restore(Buffer.alloc(8))).toThrow('not a snapshot');
+    expect(() => script.machine.restore(Buffer.alloc(8))).toThrow('invalid header');
     expect(() => new ShardMachine(4).restore(bytes)).toThrow('shard 3');
     expect(script.machine.stateHash()).toBe(hash);
     expect(Buffer.concat(drain(script.machine.snapshot())).equals(bytes)).toBe(true);

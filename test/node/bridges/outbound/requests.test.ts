@@ -90,7 +90,7 @@ describe('a request', () => {
       await post();
       expect(await post({ headers })).toEqual({
         kind: 'unanswered',
-        reason: 'the request has a header that HTTP does not allow',
+        reason: 'the request was not sent: the message or the push definition sets a header that HTTP does not allow',
       });
       expect(seen).toHaveLength(1);
     },

@@ -57,5 +57,5 @@ it.each([
 it('files need the setting, and the right virtual host', async () => {
   expect(await greet(`a.test?cacertfile=${folder}/ca.pem`)).toBe('hello stranger');
   expect(await greet('a.test?cacertfile=package.json', 'shop', '')).toContain('must be inside the directory');
-  expect(await greet(own, '/')).toBe('the certfile in the URI belongs to another vhost');
+  expect(await greet(own, '/')).toMatch(/^the certfile in the URI .* reserved for another vhost: .* vhosts\/%2F\/ /);
 });

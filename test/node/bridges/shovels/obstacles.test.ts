@@ -73,7 +73,7 @@ it('waits at a message that no selector takes, until it may drop it', async () =
   for (const n of [0, 1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
   await world.shovel({ 'dest-exchange': 'amq.topic' });
   expect([await reasonOf(world), world.depth]).toEqual([
-    "no selector of the queues bound to exchange 'amq.topic' matches the next message (routing key 'q')",
+    "exchange 'amq.topic' cannot route the next message (routing key 'q'): the matching bindings have selectors (message filters), and the message passes none of them",
     2,
   ]);
   await world.store({ ...world.stored()!, 'dest-unroutable': 'drop' });

@@ -73,7 +73,7 @@ test('AMQP closes the channel of a reader that comes to them, and says where to 
   world = await AmqpWorld.start(1, 1, versions);
   const [first, next] = await loseRange(world.connect());
   const text =
-    `404 NOT_FOUND - records ${first} to ${next - 1} are lost on all nodes; to skip the gap, start reading at offset ${next}: ` +
+    `404 NOT_FOUND - records ${first} to ${next - 1} are lost on all nodes; to skip the gap, start reading at offset ${next} of ` +
     "stream 's' in vhost '/'";
   expect(await read({ 'x-stream-offset': 'first' })).toEqual({ offsets: offsets(0, first), end: text });
   expect(await read({ 'x-stream-offset': next })).toEqual({ offsets: offsets(next, 60), end: '' });

@@ -126,7 +126,9 @@ describe('the doctor', () => {
       diagnose(factsWith({ nodes: [row] })).find(({ check }) => check === 'ports')!.text;
     const row = { name: 'n1', running: true, being_drained: false } as ClusterNode;
     expect(textWith({ ...row, uptime: 1 })).toMatch(/^all /);
-    expect(textWith(row)).toBe('1 port reachable from this machine; the other ports of n1 are not known yet');
+    expect(textWith(row)).toBe(
+      '1 port reachable from this machine; only the AMQP and HTTP ports were checked on nodes that have not reported their ports yet: n1',
+    );
   });
 
   it('repeats findings, but for those that its own checks tell of', () => {

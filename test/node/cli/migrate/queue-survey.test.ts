@@ -23,7 +23,10 @@ it('a survey without statistics finds the policy of a queue, and names a stream 
   const moves = { count, left: new Map(), blocked: new Map(), isUrgent: () => false };
   const { waiting, pending, streams } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
   expect([...waiting.keys()]).toMatchObject([{ name: 'jobs', effective_policy_definition: { 'max-length': 5 } }]);
-  expect([pending, streams]).toEqual([[], ["stream 'log' in '/': the management API reports no record count"]]);
+  expect([pending, streams]).toEqual([
+    [],
+    ["stream 'log' in '/': an unknown number of records (the source broker reports no record count)"],
+  ]);
 });
 
 it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messages", async () => {
@@ -34,7 +37,7 @@ it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messa
     messages_delayed: n,
   }));
   expect(await surveyExchanges(rabbitNode('a', ['a'], exchanges), [], undefined)).toEqual([
-    "exchange 'later2' in '/': may have delayed messages: the exchange reports 2",
+    "any delayed messages in exchange 'later2' in '/': the exchange reports 2 messages",
   ]);
 });
 
@@ -42,9 +45,9 @@ it("a survey needs the count of RabbitMQ's plugin from every node of a cluster",
   const nodeWith = (name: string, count: number) =>
     rabbitNode(name, ['a', 'b'], [{ vhost: '/', name: 'later', type: 'x-delayed-message', messages_delayed: count }]);
   const survey = (...nodes: Api[]) => surveyExchanges(nodeWith('a', 0), nodes, undefined);
-  expect(await survey()).toEqual([expect.stringMatching(/no count is available from a, b: .*--from-nodes/)]);
+  expect(await survey()).toEqual([expect.stringMatching(/no count is available from a, b\. .*--from-nodes/)]);
   expect(await survey(nodeWith('a', 0), nodeWith('a', 0))).toEqual([
-    expect.stringContaining('no count is available from b:'),
+    expect.stringContaining('no count is available from b.'),
   ]);
   expect(await survey(nodeWith('a', 0), nodeWith('b', 3))).toEqual([expect.stringContaining('the exchange reports 3')]);
   expect(await survey(nodeWith('a', 0), nodeWith('b', 0))).toEqual([]);
@@ -71,6 +74,6 @@ it('a queue waits if its consumer took a message and was cancelled between the l
   const { waiting, pending } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
   expect([waiting.size, pending]).toEqual([
     0,
-    [expect.stringContaining('5 messages: a client of the source broker has older')],
+    [expect.stringContaining('5 messages: not moved yet, because a client of the source broker has older')],
   ]);
 });

@@ -159,7 +159,7 @@ describe('an error in JSON names line, column and what stands there', () => {
     ['{"a": 1 "b": 2}', `line 1, column 9 has '"' where a comma or a matching bracket was expected`],
     ['{"a": {"b" 1}}', "line 1, column 12 has '1' where a colon was expected"],
     ['{"a": [{"b": }]}', "line 1, column 14 has '}' where a value was expected"],
-    ["{'a': 1}", "line 1, column 2 has ''': names and strings must be in"],
+    ["{'a': 1}", 'line 1, column 2 has a single quote: names and strings must be in'],
     ['{"a": [{“b”: 1}]}', "line 1, column 9 has '“': names and strings must be in"],
     ['{\n  // queues\n  "a": 1}', 'line 2, column 3 has a comment, which JSON does not allow'],
     ['{"a": [{"b": True}]}', "line 1, column 14 has 'True': a value must be true, false"],
@@ -171,7 +171,7 @@ describe('an error in JSON names line, column and what stands there', () => {
       "line 1, column 21 has 'd' where a comma or a matching bracket was expected",
     ],
     ['{"a": [{"b": 1}, {"c": 2]}', "line 1, column 25 has ']' where a comma or a matching bracket was expected"],
-    ['{"a": [{"b": 1}', 'line 1, column 16 has the end of the input inside an unclosed list'],
+    ['{"a": [{"b": 1}', 'line 1, column 16 has no more text: the input ends before a list or object is closed'],
     ['// queues\n{}', 'line 1, column 1 has a comment, which JSON does not allow'],
     ['{"a": 1} {"b": 2}', "line 1, column 10 has '{' after the end of the JSON"],
   ])('%s', async (json, reason) => {

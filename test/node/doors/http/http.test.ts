@@ -54,7 +54,7 @@ describe('health', () => {
     expect(healthOf('running', { ready: true, groups, alarm: 'low on disk space: node 2' })).toEqual({
       status: 'unavailable',
       reasons: [
-        'shard-1 is halted: it is damaged: log/1.log; the rebuild will start automatically, but nobody leads; also damaged on node 3',
+        'shard-1 is halted: it is damaged: log/1.log; the automatic rebuild is waiting, because nobody leads; also damaged on node 3',
         'shard-2 has no leader: it is damaged on nodes 2, 3',
       ],
       warnings: [

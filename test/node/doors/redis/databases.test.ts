@@ -87,7 +87,9 @@ it('does not hide the keys of a database behind a new virtual host with its numb
   // A worker that stayed in the old database would never see what new connections push.
   expect([producer.isClosed, worker.isClosed]).toEqual([true, true]);
   expect(await world.connect().ask('SELECT 2')).toBe('+OK');
-  expect(await world.connect().ask('SELECT 1')).toMatch(/^-.*maps to vhost '1', but .*'jobs@redis-db1'/);
+  expect(await world.connect().ask('SELECT 1')).toMatch(
+    /^-.*cannot open database 1: .*'jobs@redis-db1'.*vhost named '1'/,
+  );
   await world.change({ kind: 'deleteVhost', uid: world.cluster.node(1).cluster.metadata.vhost('1')!.uid });
   expect(await world.connect().ask('SELECT 1', 'RPOP jobs')).toBe('x');
 });

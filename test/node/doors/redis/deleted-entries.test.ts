@@ -160,7 +160,7 @@ it('deletes no entry of a stream of another protocol, and acknowledges none in t
   await world.other().declare('s', { arguments: { 'x-queue-type': 'stream' } });
   const [id] = await add(client, 1);
   await client.ask('XGROUP CREATE s g 0', 'XREADGROUP GROUP g w STREAMS s >');
-  const rejected = error("ERR no entry of stream 's' was deleted");
+  const rejected = error("ERR cannot delete individual entries from stream 's'");
   expect(await client.all(`XDEL s ${id}`, `XACKDEL s g IDS 1 ${id}`)).toEqual([rejected, rejected]);
   expect(await client.ask('MULTI', `XACK s g ${id}`, `XDEL s ${id}`, 'EXEC')).toEqual(error('EXECABORT'));
   expect(idsOf(await client.ask('XPENDING s g - + 9'))).toEqual([id]);

@@ -123,12 +123,12 @@ describe('a shared list', () => {
       const { other, publish, client } = await begin({ nodes: 1 });
       await other.declare('k');
       await publish('k', ...'abcd');
-      const rejected = expect.stringMatching(/^-ERR .*'k'.*on the left or the right/);
+      const rejected = expect.stringMatching(/^-ERR cannot read or trim the right end of the list 'k' yet/);
       expect(await client.all('LRANGE k 0 -1', command, 'LRANGE k 0 -1')).toEqual([[...'abcd'], rejected, [...'abcd']]);
       expect(await client.all('RPOP k', 'LINDEX k -1', command)).toEqual([
         'a',
         'b',
-        command === 'LTRIM k -2 -1' ? expect.stringMatching(/^-ERR .*newest/) : expect.not.stringMatching(/^-/),
+        command === 'LTRIM k -2 -1' ? expect.stringMatching(/^-ERR .*unread/) : expect.not.stringMatching(/^-/),
       ]);
     },
   );
@@ -158,7 +158,7 @@ describe('a shared list', () => {
   });
 
   describe('that has been reversed', () => {
-    const rejected = expect.stringMatching(/^-ERR LTRIM .*newest.*'k'/);
+    const rejected = expect.stringMatching(/^-ERR LTRIM .*unread messages.*'k'/);
 
     it.each(['abcde', 'abc'])(
       "rejects a batch worker's LTRIM of %s after another worker's pop from the other end",

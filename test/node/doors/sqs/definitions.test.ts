@@ -117,7 +117,9 @@ it('leaves out all notes if they would grow without their policy', async () => {
   const policy = JSON.stringify(redrive('g1').replace(/:0+/, ':'));
   const notes = `{"attributes":{"RedrivePolicy":${policy}},"tags":{"a":"${'\ud800'.repeat(80)}"}}`;
   await api('PUT', 'queues/g1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
-  expect((await copy('g1', 'g2')).body.warnings).toEqual([expect.stringContaining('without its SQS attributes and tags')]);
+  expect((await copy('g1', 'g2')).body.warnings).toEqual([
+    expect.stringContaining('without its SQS attributes and tags'),
+  ]);
   expect(metadata().queue('g2', 'jobs')!.arguments['x-sqs']).toBe('{}');
 });
 

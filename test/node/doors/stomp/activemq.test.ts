@@ -31,7 +31,7 @@ describe('an address', () => {
     for (const [destination, problem, headers] of [
       ['a::b', 'fully qualified queue name'],
       ['/topic/a::b', 'write /exchange/amq.topic/KEY'],
-      ['/queue/a,b', 'as in /queue/a,/queue/b'],
+      ['/queue/a,b', 'in the form /queue/a,/queue/b'],
       ['/queue/a?consumer.exclusive=true', 'has options'],
       ['/queue/a.#', 'a wildcard, which only topics support'],
       ['/topic/a.>.b', 'before its last word'],

@@ -203,7 +203,7 @@ it.each([
   ['SEND', { destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
   ['SUBSCRIBE', { id: 1, destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
   ['SEND', { destination, transaction: 't' }, 'send BEGIN first'],
-  ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1', browser: true }, "'selector' is not supported for a browser"],
+  ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1', browser: true }, "'selector' is not supported when browsing"],
   [
     'SUBSCRIBE',
     { id: 1, destination: '/exchange/amq.direct/k', selector: 'a = 1' },

@@ -65,7 +65,7 @@ describe('an SQL filter', () => {
     ['n + 1 IS NULL', '1: expected only a field'],
     ['n NOT 1', '7: expected IN or LIKE'],
     ['(n', "3: expected ')'"],
-    ["s = 'a", "5: this ' is not closed"],
+    ["s = 'a", '5: this quote is not closed'],
     ['é', '1: unexpected "é"'],
     ['[\n]', '1: remove the control'],
     ['h.ttl', '1: unknown field'],

@@ -96,7 +96,7 @@ describe('a JMS selector', () => {
     ['n = 9223372036854775809', '5: use an integer'],
     ['n = 1e999', '5: use a number below'],
     ['n = 1e39f', '5: use a float below'],
-    ["s = 'a", "5: this ' is not closed"],
+    ["s = 'a", '5: this single quote is not closed'],
     ['a.b = 1', '2: unexpected "."'],
     ["XPATH '/a'", '1: XPATH is not supported'],
     ["s regex 'a'", '3: regex is not supported'],

@@ -114,7 +114,8 @@ describe('a stored record with millions of headers', () => {
     expect([piece.records.length, piece.next]).toEqual([1, 1]);
     expect(readProperties(bytes.subarray(propertiesStart, bodyStart)).headers).toMatchObject({
       'x-kafka-key': 'k',
-      'x-kafka-problem': 'headers omitted because they are corrupt or exceed kafka.record.headers.max: 2999900',
+      'x-kafka-problem':
+        'headers omitted because they are corrupt or exceed kafka.record.headers.max (2999900 omitted)',
     });
   });
 

@@ -122,7 +122,7 @@ describe('a node finds', () => {
       'most voters of the metadata in one zone, though most nodes are in others',
       zonedWith(['a', 'a', 'a', 'b', 'c', 'b', 'c'], { losses: [{ zone: 'a', groups: [], metadata: true }] }),
       'An outage of zone a would make the whole cluster unavailable',
-      'keep all nodes running until the replicas have been moved. `warren cluster status` shows the progress',
+      'keep all nodes running while Warren moves replicas to other zones. `warren cluster status` shows the progress',
     ],
     [
       'most nodes in one zone',

@@ -26,7 +26,7 @@ it('names an offline session with messages in the last week of its 30 days', asy
   };
   expect([textsAfter(22 * day), textsAfter(24 * day)]).toEqual([
     [],
-    ['MQTT session meter expires soon and will be deleted with 1 message'],
+    ['MQTT session "meter" expires soon and will be deleted with 1 message'],
   ]);
 });
 

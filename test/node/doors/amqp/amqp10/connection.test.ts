@@ -49,7 +49,7 @@ describe('a connection', () => {
     expect((await world.connect(1, { open: [null, uint(511)] })).error).toMatch(/max-frame-size/);
     for (const [frame, error] of [
       [Buffer.from('7fffffff02000000', 'hex'), /^amqp:connection:framing-error: .* max-frame-size/],
-      [encodeFrame(0, 'flow', [uint(0), 'much']), /^amqp:decode-error: the field incoming-window of flow/],
+      [encodeFrame(0, 'flow', [uint(0), 'much']), /^amqp:decode-error: the field 'incoming-window' of 'flow'/],
       [encodeFrame(0, 'detach', [uint(5)]), /^amqp:session:unattached-handle/],
       [encodeFrame(3, 'end', []), /channel 3, which has no session/],
     ] as const) {

@@ -144,10 +144,10 @@ it('annotations copy, delay and deduplicate a message', async () => {
 it('a wrong message is rejected with the name of its field, and its link stays', async () => {
   const link = await client.fill('checked');
   for (const [content, error] of [
-    [hex('005370 c00401 a10161'), /^amqp:decode-error: section header: the field durable/],
-    [hex('005374 c10301 a100'), /section application-properties: a map has a key without/],
-    [hex('005375 a005 68'), /section data: a value extends past the end/],
-    [hex('005377 40 005373 45'), /section properties must not follow section amqp-value/],
+    [hex('005370 c00401 a10161'), /^amqp:decode-error: in the 'header' section, the field 'durable'/],
+    [hex('005374 c10301 a100'), /'application-properties' section, a map has a key without/],
+    [hex('005375 a005 68'), /'data' section, a value extends past the end/],
+    [hex('005377 40 005373 45'), /'properties' section must not follow the 'amqp-value' section/],
     [hex('6869'), /not a valid section/],
     [{ subject: 'x'.repeat(140_000) }, /amqp.sections.bytes.max/],
     [{ message_annotations: { 'x-a': new Array(3000).fill(0) } }, /amqp.values.max/],
@@ -178,7 +178,7 @@ it('a footer before the body, as rhea writes it, comes back behind the body', as
     [footer, body, footer],
     [body, footer, body],
   ])
-    expect(await link.publish(Buffer.concat(wrong))).toMatch(/must not follow section footer/);
+    expect(await link.publish(Buffer.concat(wrong))).toMatch(/must not follow the 'footer' section/);
 });
 
 it('a message whose reply-to is the name for direct replies can be moved', async () => {

@@ -280,8 +280,12 @@ describe('a selector', () => {
   it.each([
     ['amq.topic', { 'x-jms-selector': 'n =' }, /invalid selector at character 4/],
     ['amq.topic', { 'x-jms-selector': 1 }, /must be a string/],
-    ['amq.topic', { rjms_erlang_selector: '{' }, /invalid compiled selector/],
-    ['amq.direct', { 'x-jms-selector': 'n = 1' }, /only a binding of a queue to a topic or x-jms-topic exchange/],
+    ['amq.topic', { rjms_erlang_selector: '{' }, /invalid 'rjms_erlang_selector'/],
+    [
+      'amq.direct',
+      { 'x-jms-selector': 'n = 1' },
+      /only if you bind a queue to an exchange of type 'topic' or 'x-jms-topic'/,
+    ],
   ])('at %s as %j is refused', async (source, table, error) => {
     const { publisher } = await scene({ nodes: 1 });
     await publisher.fill('q');

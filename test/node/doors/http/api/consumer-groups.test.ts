@@ -182,7 +182,7 @@ describe('a consumer group', () => {
       partitions: [{ partition: 1, offset: null, end: records, lag: null }],
     });
     expect((await warren('groups show stuck')).out).toContain(
-      '0 to 6 records behind (no committed offset in 1 partition)',
+      '0 to 6 records behind (no committed offset in 1 partition, whose records count only towards the higher number)',
     );
   });
 
@@ -240,7 +240,7 @@ describe('a consumer group', () => {
   });
 
   test.each([
-    [{ to: 'soon' }, 'to is "soon", but must be earliest, latest, an offset'],
+    [{ to: 'soon' }, `'to' is "soon", but must be earliest, latest, an offset`],
     [{ to: -1 }, 'a negative offset is ambiguous'],
     [{ to: '2026-02-30' }, 'this date or time does not exist'],
     [{ to: 1_767_225_600_000 }, 'If you meant the time 2026-01-01T00:00:00.000Z'],

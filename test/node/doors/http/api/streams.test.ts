@@ -174,7 +174,9 @@ describe('a policy', () => {
     const displacing = await put('size', { 'max-length-bytes': 1e9 }, { priority: 1 });
     expect([displacing.status, displacing.body.reason]).toEqual([
       400,
-      expect.stringContaining("stream 'kept' would fall back from policy 'month' to retention.ms=3600000"),
+      expect.stringContaining(
+        "policy 'month' would no longer set the retention of stream 'kept'. The stream would fall back to the limit that it has without a policy, retention.ms=3600000",
+      ),
     ]);
     await put('size', { 'max-length-bytes': 1e9, 'max-age': '2D' }, { priority: 1 });
     await expect

@@ -77,7 +77,7 @@ describe.each([
     const queues = [{ vhost: '/', name: 'twin', ...stream() }];
     const { status, body } = await api('POST', 'definitions', { topics, queues });
     expect([status, (await topic('twin')).retention.milliseconds]).toEqual([200, day]);
-    expect(body.skipped).toEqual(hasRecords ? [] : [expect.stringContaining('until the upgrade is finished')]);
+    expect(body.skipped).toEqual(hasRecords ? [] : [expect.stringContaining('While the cluster is being upgraded')]);
     for (const path of ['topics', 'queues']) await api('DELETE', `${path}/%2F/twin`);
   });
 
@@ -251,7 +251,7 @@ describe.each([
     });
     expect(body.skipped).toEqual([
       'parameters[0]: these topic settings have unsupported values: compression.type',
-      "parameters[1]: there is no topic 'gone' for these settings",
+      "parameters[1]: this item contains topic settings, but there is no topic 'gone'",
     ]);
     expect(await topic('old')).toMatchObject({ settings: forEver, retention: { milliseconds: null } });
   });

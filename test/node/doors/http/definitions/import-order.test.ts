@@ -215,7 +215,10 @@ it('policies do not change while the settings of a topic are skipped', async () 
     policies: [policy('half', '^other', '1Y')],
   };
   const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining("'half-0' would fall back")]);
+  expect([status, body.reason]).toEqual([
+    400,
+    expect.stringContaining("would no longer set the retention of stream 'half-0'"),
+  ]);
 });
 
 it('the parameter of a plain stream does not reach a topic in partitions of its name', async () => {

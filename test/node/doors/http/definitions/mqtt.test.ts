@@ -78,8 +78,8 @@ test('a Sparkplug binding keeps matching, and the import names the bindings that
   });
   expect(Object.keys(await bindingsTo('scada')).sort()).toEqual([...keys, 'spBv1/0.#'].sort());
   expect(body.warnings).toEqual([
-    expect.stringContaining("'spBv1___0.#' to 'scada'"),
-    expect.stringMatching(/'hosts.10.0.0.1.#' to .*, 'hosts.#' to .*, '#.json' to 'scada' in vhost '\/'$/),
+    expect.stringContaining("'spBv1___0.#' (bound to 'scada'"),
+    expect.stringMatching(/'hosts.10.0.0.1.#' \(.*, 'hosts.#' \(.*, '#.json' \(bound to 'scada' in vhost '\/'\)$/),
   ]);
 });
 
