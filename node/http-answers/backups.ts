@@ -32,7 +32,7 @@ export const RestoreRun = v.object({
         backup: text,
         began: about(
           integer,
-          'The start time of the restore, which also serves as its ID. If you restore the same backup again later, the new restore has a different ID, so it adds the messages a second time.',
+          'The start time of the restore, which also serves as its ID. If you restore the same backup again later, the new restore has a different ID, so it adds the messages again.',
         ),
         isAlone: about(
           flag,

@@ -84,7 +84,7 @@ describe('an SQL filter', () => {
     [128, 'arithmetic operators', (count) => `${repeat('big', count + 1, '*')} > 0`],
     [512, 'field references', (count) => repeat('yes', count, ' OR ')],
     [8, 'searches', (count) => repeat("s LIKE '%é%'", count, ' AND ')],
-    [256, 'bytes between', (count) => `s NOT LIKE '%${'_'.repeat(count)}%'`],
+    [256, 'substring searches in LIKE patterns', (count) => `s NOT LIKE '%${'_'.repeat(count)}%'`],
   ])('has a limit of %i: %s', (max, problem, write) => {
     expect(run(sql(write(max)))).toBe(true);
     expect(sql(write(max + 1))).toContain(problem);

@@ -49,5 +49,5 @@ it('gives a list one type, because generated clients for Java cannot read an emp
     items: { $ref: '#/components/schemas/Queue' },
   });
   expect(parameters.map(({ name }: { name: string }) => name)).toEqual(['sort', 'sort_reverse', 'only']);
-  expect(description).toContain('`page`');
+  expect(description).toContain('`?page`');
 });
