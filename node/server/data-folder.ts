@@ -337,9 +337,9 @@ function refusal(config: NodeConfig, found: Found): string | null {
 }
 
 const secondClusterText = ({ dataFolder, name }: NodeConfig): string =>
-  `data directory ${dataFolder}: node ${name} formed a second cluster when it started with an empty directory, but its original cluster still lists it as a member. ` +
-  'Choose which cluster to keep. To keep the original cluster, replace this node there with "warren cluster replace". You can save the messages in this directory by starting this node with ' +
-  `--cluster.rescue accept-loss and running "warren backup". To keep the second cluster instead, stop the nodes of the original cluster and delete the marker file ${join(dataFolder, secondClusterFile)}`;
+  `data directory ${dataFolder}: node ${name} formed a second cluster, but is still a member of its original cluster. ` +
+  'To keep the original cluster, back up any messages that you need from this node (see --cluster.rescue), then run "warren cluster replace" on the original cluster. ' +
+  `To keep the second cluster instead, stop the nodes of the original cluster and delete the marker file ${join(dataFolder, secondClusterFile)}`;
 
 function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, identity: Identity): string | null {
   if (join !== null)

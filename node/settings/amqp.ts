@@ -53,7 +53,7 @@ export const amqpSettings = {
     '',
     /^[^\0]{0,1024}$/,
     'at most 1024 characters',
-    'The password that the node uses to log in anonymous AMQP clients. If you set a password, it must match the password of amqp.anonymous.user (or of guest, if no anonymous user is set). To log anonymous clients in without a password check, set amqp.anonymous.user and leave this setting empty.',
+    'An optional password check for anonymous AMQP logins. If set, these logins succeed only if this value is the password of amqp.anonymous.user (guest, if that setting is empty). If you set only amqp.anonymous.user, no password is checked.',
   ),
   'amqp.anonymous.password.file': path('', 'A file that contains the value of amqp.anonymous.password.'),
   'amqp.anonymous.guest': choice(
@@ -242,7 +242,7 @@ export const amqpSettings = {
     5_000,
     100,
     3_600_000,
-    'How long a purge or basic.get waits for another node to put prefetched messages back in the queue. Nodes prefetch messages for their own consumers. The operation times out if the other node has not responded after this time plus node.dead.milliseconds.',
+    'A purge or basic.get may have to wait for messages that another node has prefetched for its consumers. The timeout for that wait is this value plus node.dead.milliseconds. After the timeout, the operation fails and changes nothing.',
   ),
   'consumer.rest.milliseconds.max': integer(
     20,
@@ -278,7 +278,7 @@ export const amqpSettings = {
     768 * KiB,
     0,
     4 * MiB,
-    'The maximum size of the routing data in one Raft log entry of a transaction. The routing data lists the destination queues that are outside the shard (a group of queues that are replicated together) that commits the transaction. A longer list is split across several entries. Each entry must fit into one network frame between nodes, so the effective value is at most peer.frame.bytes.max minus four times publish.batch.bytes.max.',
+    "The maximum size of the list of destination queues in a transaction's Raft log entry. Only queues in other Raft groups count. A transaction with a longer list still commits, but uses several entries. The effective value is at most peer.frame.bytes.max - (4 × publish.batch.bytes.max).",
   ),
   'commit.relay.milliseconds': integer(
     30_000,

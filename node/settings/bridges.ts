@@ -9,7 +9,7 @@ export const bridgeSettings = {
     256,
     { test: (entry) => parseAllowedPlace(entry) !== null },
     'public, private, loopback, host names, *.domain, IP addresses and networks, each with an optional port, separated by commas (such as public,worker:8080,10.0.0.0/8,[fd00::/8]:443)',
-    'The destinations that shovels, federation links and pushes (jobs that send messages to HTTP endpoints) may connect to. If this is not set, "warren start" also allows loopback addresses.',
+    'The destinations that shovels, federation links and pushes (jobs that send messages to HTTP endpoints) may connect to. The default is "public", or "public,loopback" if you use "warren start".',
   ),
   'bridges.ca.file': path(
     '',
@@ -49,11 +49,12 @@ export const bridgeSettings = {
     100_000,
     'The maximum number of concurrent HTTP requests that a process sends for pushes (jobs that send messages to HTTP endpoints). Half of the limit is reserved for pushes that have no request in flight, so that busy pushes cannot starve the others.',
   ),
+  // So that none starves, each shovel or push can read one message even when the read-ahead buffer is full.
   'bridges.bytes.max': bytes(
     256 * MiB,
     KiB,
     64 * GiB,
-    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). A push that already has a request in flight can send another request only while less than half of this memory is in use. In addition, each of the following can use half as much memory as this value: (1) messages that shovels and pushes read ahead from streams, (2) message bodies over 256 KiB in shovels, (3) messages received from remote brokers, and (4) a reserve from which each shovel or federation link can receive one message when (3) is full. When (1) is full, each shovel or push can still read one message.',
+    'The memory limit per process for the request bodies of pushes (jobs that send messages to HTTP endpoints). Once half of this memory is in use, each push sends only one request at a time. This setting also sizes four separate buffers, each at half of this value: stream read-ahead for shovels and pushes, shovel messages over 256 KiB, messages from remote brokers, and an overflow reserve for those remote messages.',
   ),
   'bridges.spool.bytes.max': bytes(
     16 * GiB,
@@ -113,7 +114,7 @@ export const bridgeSettings = {
     MiB,
     16 * KiB,
     4 * MiB,
-    'The amount of message data that each shovel reads ahead from its source. This value is also the limit for unconfirmed publishes to one shard (a Raft group that stores queues). All shovels that run in the same Warren process share that second limit.',
+    'The maximum amount of message data that each shovel reads ahead from its source. In addition, all shovels in a process together can have at most this much unconfirmed data in flight to each shard (a Raft group that stores queues).',
   ),
   'bridges.shovel.patience.milliseconds': integer(
     1_000,

@@ -26,7 +26,7 @@ export const deadLetterSettings = {
     16_384,
     1,
     65_536,
-    'The maximum number of message copies in one batch of dead letters. A dead letter that is routed to three queues counts as three copies. The dead letter that reaches this number is the last in its batch. Each batch is one Raft log entry.',
+    'Dead letters are routed in batches, with one Raft log entry per batch. A batch is closed once it contains at least this many message copies. A dead letter that is routed to three queues counts as three copies.',
   ),
 } as const satisfies Table;
 

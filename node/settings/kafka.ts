@@ -168,7 +168,7 @@ export const kafkaSettings = {
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'The maximum total stored size of all Kafka consumer groups that one process coordinates. Only groups with group.protocol=consumer count. Each partition that a group subscribes to adds 32 bytes to the stored size. Memory use is higher than the stored size: up to 2 KiB per partition.',
+    'The maximum total size of the Kafka consumer group state that one Warren process stores. At the limit, new group members must wait. Only groups with group.protocol=consumer count. Each subscribed partition counts as 32 bytes, although it can use up to 2 KiB of memory.',
   ),
   'kafka.group.pattern.size.max': integer(
     2_000,

@@ -97,7 +97,7 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received packets across all MQTT connections. Above the limit, connections take turns to receive large packets. A second limit of the same size applies to packets that are still unprocessed after their client has disconnected.',
+    'The memory limit for partially received packets across all MQTT connections. Above the limit, the node reads large packets from only one connection at a time. Unprocessed packets from disconnected clients have a separate limit of the same size, above which they are dropped.',
   ),
   'mqtt.backlog.bytes.max': bytes(
     64 * KiB,
@@ -117,10 +117,11 @@ export const mqttSettings = {
     1 * GiB,
     'The maximum total size of the messages waiting for one slow MQTT client with a clean session. Above the limit, QoS 0 messages are dropped, and a QoS 1 message causes the client to be disconnected.',
   ),
+  // A large message body counts once, even if several clients wait for it.
   'mqtt.subscribers.bytes.max': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit per process for the combined backlog of all slow MQTT clients with clean sessions. Normally, one client can have a backlog of up to mqtt.subscriber.bytes.max. While this memory is full, one client can have only mqtt.write.buffer.bytes. QoS 0 messages are restricted in this way as soon as the memory is 75% full. A large message body counts once, even if several clients wait for it.',
+    "The memory limit per process for all messages that are waiting for slow MQTT clients with clean sessions. Above the limit, each client's maximum backlog shrinks to mqtt.write.buffer.bytes. For QoS 0 messages, the maximum backlog already shrinks at 75% of the limit.",
   ),
 } as const satisfies Table;

@@ -20,7 +20,7 @@ export const publishingSettings = {
     4 * MiB,
     0,
     1 * GiB,
-    'The amount of data that a node can have in flight to one shard (a Raft group that stores queues) while only large messages are being published. Below this amount, the node sends more batches than publish.batches.inflight.max allows, so that network transfers and disk writes overlap. 0 disables the additional batches.',
+    'Lets a node exceed publish.batches.inflight.max for large messages (32 KiB or more). The node sends extra batches until this many bytes are in flight to a shard (a Raft group that stores queues). No extra batches are sent while clients also publish small messages. 0 disables the extra batches.',
   ),
   'publish.window.bytes': bytes(
     16 * MiB,

@@ -34,13 +34,13 @@ export const redisSettings = {
     1_800_000,
     0,
     86_400_000,
-    'How long a Redis worker can leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements, or read stream entries. Other Redis clients are disconnected after amqp.send.timeout.milliseconds, and workers always get at least that long. Setting amqp.send.timeout.milliseconds to 0 disables the timeout for workers too.',
+    'How long a Redis worker can leave its replies unread before the node disconnects it. A worker is a client that has popped or moved list elements, or read stream entries. This setting can only extend the general timeout, amqp.send.timeout.milliseconds, which also applies to Redis. If the general timeout is 0, workers never time out.',
   ),
   'redis.drain.milliseconds': integer(
     60_000,
     0,
     3_600_000,
-    'How long the node keeps a closing Redis connection open so that the client can read its remaining replies. Replies that are still unread after this time are lost. The node waits for two kinds of clients: clients that have sent QUIT, and workers that consume lists or streams, because their replies can contain messages.',
+    'How long the node keeps a closing Redis connection open so that the client can read its remaining replies. Replies that are still unread after this time are lost. Applies only to clients that have sent QUIT or have consumed from a list or stream.',
   ),
   'redis.list.idle.milliseconds': integer(
     60_000,
@@ -150,13 +150,13 @@ export const redisSettings = {
     1 * MiB,
     16 * KiB,
     16 * MiB,
-    'The maximum total size of the commands that the node buffers for one Redis client before it runs them. When the buffer is full, the node pauses reading from the client. For a client that is blocked or is not reading its replies, the buffer size is redis.pipeline.bytes.max instead. This value also limits the total size of the commands that run concurrently for one client.',
+    "The maximum total size of one Redis client's buffered commands, and also of its concurrently running commands. When the buffer is full, the node pauses reading from the client. If the client is blocked or is not reading its replies, the buffer size is redis.pipeline.bytes.max instead.",
   ),
   'redis.assembly.bytes.max': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for incoming commands across all Redis connections. Above the limit, the node reads large commands from only one connection at a time. Commands that are still waiting to run after their client has disconnected can use the same amount of memory again. If they need more, the node drops commands of disconnected clients.',
+    'The memory limit for incoming commands across all Redis connections. Above the limit, the node reads large commands from only one connection at a time. Unprocessed commands from disconnected clients have a separate limit of the same size, above which they are dropped.',
   ),
   'redis.write.buffer.bytes': bytes(
     256 * KiB,

@@ -72,11 +72,12 @@ export const stompSettings = {
     10_000,
     'The maximum total number of subscriptions and temporary queues per STOMP connection.',
   ),
+  // Without queues, a message is copied to all matching subscriptions in one event loop turn.
   'stomp.overlap.max': integer(
     32,
     1,
     1_000,
-    'The maximum number of overlapping topic subscriptions on one STOMP connection that receive messages directly. Subscriptions overlap if they use the same topic, or wildcard patterns that could match the same topic. Direct delivery saves Warren from creating a queue for the subscription. Subscriptions above this limit still work, but each gets its own queue.',
+    'The maximum number of overlapping topic subscriptions that one STOMP connection can have without queues. Subscriptions overlap if the same message could match them all. Further subscriptions still work, but Warren creates a queue for each.',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'The maximum number of destinations in one STOMP frame.'),
   'stomp.browse.messages.max': integer(
@@ -114,7 +115,7 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, connections take turns to receive large frames. A second limit of the same size applies to frames that are still unprocessed after their client has disconnected.',
+    'The memory limit for partially received frames and open transactions across all STOMP connections. Above the limit, the node reads large frames from only one connection at a time. Unprocessed frames from disconnected clients have a separate limit of the same size, above which they are dropped.',
   ),
   'stomp.backlog.bytes.max': bytes(
     64 * KiB,

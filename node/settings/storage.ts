@@ -22,7 +22,7 @@ export const storageSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'During a disk alarm, messages that blocked publishers have already sent wait in memory. This is the maximum total size of those messages per process. Above the limit, further publishes fail with an error.',
+    'The memory limit per process for published messages that cannot be stored yet because of a disk alarm. Above the limit, further publishes fail with an error.',
   ),
   'disk.check.milliseconds': integer(1000, 50, 60_000, 'The interval at which the node checks its free disk space.'),
   'disk.stall.milliseconds': integer(

@@ -57,7 +57,7 @@ export const webSocketSettings = {
     64,
     /^[^\0]{1,255}$/,
     'user names, separated by commas',
-    'Users that untrusted web pages cannot log in as. The users in loopback.users have the same protection. Over WebSocket, a page can log in as a protected user only if the node serves the page or websocket.origins lists its origin; clients that are not browsers are not restricted. The protection also covers HTTP logins. For those, the host in the URL must be localhost, an IP address, a name without dots, or a name that ends in .internal or .local.',
+    "Users to protect against logins from untrusted web pages. Over WebSocket, only the node's own pages, pages in websocket.origins and non-browser clients can log in as these users. Over HTTP, every client that logs in as one of these users must address the node by a non-public name: localhost, an IP address, a name without dots, *.internal or *.local.",
   ),
   'websocket.message.bytes.max': bytes(
     32 * MiB,
