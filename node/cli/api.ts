@@ -141,7 +141,7 @@ export class Api {
       const isUnsent = code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH';
       const fate = method === 'GET' || isUnsent ? '' : '. The change may or may not have been applied';
       const hint = isUntrusted(code) ? '. Use --ca-file to specify the CA certificate' : '';
-      throw new CommandError(`no response from ${this.name}: ${message || code}${hint}${fate}`, CommandExit.noAnswer);
+      throw new CommandError(`request to ${this.name} failed: ${message || code}${hint}${fate}`, CommandExit.noAnswer);
     }
   }
 
@@ -209,7 +209,7 @@ async function readBody(response: IncomingMessage): Promise<Answer> {
   for await (const piece of response as AsyncIterable<Buffer>) {
     length += piece.length;
     if (length > answerBytesMax)
-      throw new Error(`the command cannot read responses above ${answerBytesMax / 1024 / 1024} MiB`);
+      throw new Error(`the response exceeds this command's limit of ${answerBytesMax / 1024 / 1024} MiB`);
     pieces.push(piece);
   }
   const { statusCode = 0, headers } = response;

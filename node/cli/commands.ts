@@ -855,7 +855,7 @@ export const commands: Readonly<Record<string, Command>> = {
   version: {
     group: 'other',
     about:
-      'prints the installed Warren version. If the output goes to a terminal, also prints the version of each node. With any flag, such as --http, prints only the node versions',
+      'prints the installed Warren version and, in a terminal, the version of each node. To print only the node versions, use --http or --json',
     asksNode: true,
     actions: { '': { words: '', about: '' } },
     examples: [],

@@ -95,7 +95,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       status: {
         words: '',
         about:
-          'shows the release of each node, whether a rollback is possible, and whether a hold delays the new features',
+          'shows the release of each node, whether a rollback is possible, and whether new features are being delayed',
       },
       hold: {
         words: '',
@@ -118,8 +118,8 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       ['upgrade finish', 'run this when you no longer need a rollback'],
     ],
     notes: [
-      'A hold ends, and the new features are enabled, when all nodes have run the new release for the time in ' +
-        '--hours. This countdown restarts whenever a node starts or you run "warren upgrade hold" again.',
+      'After "warren upgrade hold", new features are enabled once all nodes have run the new release for 24 hours, ' +
+        'or the number that you set with --hours. This countdown restarts whenever a node starts or you repeat the command.',
       'You can use "warren upgrade" before you upgrade any node, even if the nodes still run release 0.2.',
     ],
     load: async () => (await import('./commands/upgrade.ts')).upgrade,

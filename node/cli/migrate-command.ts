@@ -36,9 +36,9 @@ export const migrateCommand: Command = {
     ['migrate https://rabbit:15671 --vhost shop --once', ''],
   ],
   notes: [
-    'With --check, RABBITMQ and each FILE can be a definitions export, a rabbitmq.conf or an enabled_plugins ' +
-      'file. Without --http, the check runs against a temporary node. It exits with status 1 if something cannot ' +
-      'be migrated.',
+    'With --check, you can pass files after the RabbitMQ address or instead of it: a definitions export, ' +
+      'rabbitmq.conf or enabled_plugins. The check starts a temporary Warren node, unless you specify a running ' +
+      'node with --http. It exits with status 1 if something cannot be migrated.',
     "Switch your consumers to Warren first, then your publishers. A queue's messages are moved once the queue " +
       'has no consumers on RabbitMQ. Definitions that already exist on Warren are not changed.',
     'Exits with status 0 only if every RabbitMQ queue was verified to be empty and Warren has all definitions. ' +

@@ -177,8 +177,8 @@ export function withDerivedDefaults(settings: Settings, isGiven: (key: Key) => b
 const whoseText = ({ key, port, process }: ListenPort, other: ListenPort): string =>
   process === undefined
     ? ''
-    : `: process ${process} of this node would use port ${port}, which is already used for ${other.key}. ` +
-      `Each additional process adds process.port.step to ${key}`;
+    : ` in each of this node's processes (node.processes). Each additional process adds process.port.step to ${key}, ` +
+      `so process ${process} would use port ${port}, which is already used for ${other.key}`;
 
 /** Checks combinations of values that are valid alone, and returns all problems. */
 function checkTogether(settings: Settings, nodesCount: number, ports: readonly ListenPort[]): ConfigProblem[] {

@@ -34,12 +34,12 @@ function readSecret(key: Key, whole: string, isLine: boolean, hadLineEnd: boolea
   if (unquoted(whole) !== null)
     return isLine && !quotedSecrets.has(key)
       ? { value: unquoted(whole)!, surprise: null }
-      : { value: whole, surprise: 'the quotes are treated as part of the secret' };
+      : { value: whole, surprise: 'Warren treats the quotes as part of the value' };
   if (/\s#|^#\s/.test(whole))
     return parseValue(key, whole).ok
       ? {
           value: whole,
-          surprise: 'the # and the text after it are treated as part of the secret. Put comments on a separate line',
+          surprise: 'Warren treats the # and the text after it as part of the value. Put comments on a separate line',
         }
       : { value: withoutComment(whole), surprise: null };
   return { value: whole, surprise: hadLineEnd ? 'the trailing newline was removed from the secret' : null };

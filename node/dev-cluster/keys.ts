@@ -113,7 +113,7 @@ export class LaunchKeys {
     const quorum =
       2 * left > nodesCount
         ? ''
-        : ` The rest of the cluster (${left} of ${nodesCount} nodes) has no quorum either, so no node can confirm publishes.`;
+        : ` That leaves only ${left} of ${nodesCount} nodes running and connected, which is not a quorum, so no node can confirm publishes.`;
     this.#target.print(
       `p: ${describe(leader)}, is cut off from the other nodes, but not from its clients.${quorum} Press r to reconnect it`,
     );

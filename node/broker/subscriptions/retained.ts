@@ -44,7 +44,7 @@ const superseded = new BrokerError(
 );
 const tooManyDeletions = new BrokerError(
   'precondition-failed',
-  'this retained message was not imported, because Warren cannot tell whether a client cleared it during the migration: clients have cleared more topics than Warren can track (retained.messages.max). If you still need the message, publish it to Warren. To start over after a trial migration, purge the queue amq.retained, which deletes all retained messages and resets the tracking, and migrate again',
+  'this retained message was not imported, because the import could restore a message that a client has deleted. Clients have cleared more topics than Warren can track (retained.messages.max). If you still need the message, publish it to Warren',
 );
 
 /** Lets other nodes search the last values of this node's replicas. */

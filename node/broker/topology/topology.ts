@@ -750,6 +750,6 @@ function splitDotsError({ broker, rights }: SessionContext, source: string): Bro
     return new BrokerError('precondition-failed', notYetInForce('splitDots', `'${splitDotsArgument}'`, metadata));
   // Topic permissions are checked against the pattern, and such a binding also matches other keys.
   if (rights.readableKeys(source) === null) return null;
-  const text = `a user with topic permissions for exchange '${source}' cannot bind with the argument '${splitDotsArgument}': remove it. Routing keys swap the dots and slashes of MQTT topics, so write / in the binding key to match a dot`;
+  const text = `the binding argument '${splitDotsArgument}' is not allowed, because it could bypass your topic permissions for exchange '${source}'. Bind without this argument`;
   return new BrokerError('access-refused', text);
 }

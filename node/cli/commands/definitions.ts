@@ -24,13 +24,12 @@ export const definitions: Programs = {
     const inactive = bridges.filter((one) => one.inactive);
     if (given.has('paused'))
       for (const one of bridges) if (!one.inactive) Object.assign(one.value as object, { paused: true });
+    // A definition is inactive if its user was deleted, or if it is unreadable: cluster.secret was changed, or an older release stored it.
     if (inactive.length > 0)
       printer.note(
         `warren: this export contains ${countOf(inactive.length, 'inactive definition')} of ` +
-          `${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'}. ` +
-          'An import skips inactive definitions, so create them again after the import. A definition is inactive ' +
-          'if the user that it runs as was deleted. It is also inactive if the cluster cannot read it, because ' +
-          'cluster.secret was changed or an older release stored it',
+          `${inactive.every((one) => one.component === 'push') ? 'HTTP pushes (webhooks)' : 'HTTP pushes (webhooks) or shovels'}. ` +
+          'An import skips the definitions that are marked "inactive", so create them again after the import',
       );
     if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))
       printer.note(

@@ -122,10 +122,10 @@ function checkReplicas({ view: { nodes, placements } }: Facts): Check {
   return result(
     'majorities',
     'warning',
-    `${shards}, all with a leader; the failure of one running node would make ${spare.filter((count) => count === 0).length} of them unavailable`,
+    `${shards}, all with a leader; ${spare.filter((count) => count === 0).length} of them could lose quorum and become unavailable if one more node fails`,
     isAlone
       ? 'run three nodes, so that every message is stored on several disks'
-      : 'start the nodes that are down before you stop another node',
+      : 'start any nodes that are down before you stop another node',
   );
 }
 
@@ -299,7 +299,7 @@ function checkPorts({ ports, nodes }: Facts): Check {
     return result(
       'ports',
       'ok',
-      `${countOf(ports.length, 'port')} reachable from this machine; only the AMQP and HTTP ports were checked on nodes that have not reported their ports yet: ${silent.join(', ')}`,
+      `${countOf(ports.length, 'port')} reachable from this machine; on ${silent.join(', ')}, only AMQP and HTTP were checked, because the other ports are not known yet`,
       '',
     );
   if (local.length === 0)

@@ -70,7 +70,7 @@ function progressOf(group: Lags, partitions: readonly GroupPartition[]): string 
     return `at least ${countOf(lag, 'record')} behind (some partitions are not responding)`;
   if (max === lag) return lag === 0 ? 'up to date' : `${countOf(lag, 'record')} behind`;
   const without = partitions.filter(({ offset }) => offset === null).length;
-  return `${lagText(group)} records behind (no committed offset in ${countOf(without, 'partition')}, whose records count only towards the higher number)`;
+  return `${lagText(group)} records behind (an estimate, because the group has no committed offset in ${countOf(without, 'partition')})`;
 }
 
 export const groups: Programs = {

@@ -13,7 +13,7 @@ function ownerOf(given: Given, limit: string): { readonly path: string; readonly
   const [user, vhost] = [given.text('user'), given.text('vhost')];
   if ((user === undefined) === (vhost === undefined))
     throw usageError(
-      'specify either --user USER or --vhost VHOST for the limit. To set the user that logs in, use --login NAME',
+      'specify either --user USER or --vhost VHOST for the limit. To run this command as another user, use --login NAME',
     );
   return user === undefined
     ? { path: pathOf('vhost-limits', vhost!, limit), owner: `virtual host '${vhost}'` }

@@ -147,7 +147,7 @@ async function partitionsOf(api: Api, vhost: string, name: string): Promise<numb
   );
   if (bindings.some(({ arguments: own }) => 'x-stream-partition-order' in own))
     throw new CommandError(
-      `'${name}' exists as a stream with partitions (a topic), but ${api.name} does not recognize it as a topic. If that node runs an older release, connect to another node`,
+      `cannot read the partitions of stream '${name}' from ${api.name}. If that node runs an older release, use --http to connect to another node`,
     );
   return 0;
 }

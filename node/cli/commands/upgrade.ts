@@ -82,8 +82,8 @@ function holdText({ state, hold }: UpgradeState): string {
   if (hold === null)
     return state === 'replacing'
       ? 'once the last node is upgraded, new features are enabled and you cannot roll back. Run "warren upgrade hold" to delay the new features and keep a rollback possible'
-      : 'no hold is set to delay new features';
-  const held = `a hold keeps a rollback possible after ${state === 'none' ? 'the next upgrade' : 'the upgrade'}`;
+      : 'new features are not being delayed by "warren upgrade hold"';
+  const held = `"warren upgrade hold" is in effect, so you can roll back after ${state === 'none' ? 'the next upgrade' : 'the upgrade'}`;
   if (hold.hours === null)
     return (
       `${held}: new features stay disabled indefinitely, because the global parameter ${holdParameter} has no valid "hours" ` +

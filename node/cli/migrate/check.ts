@@ -167,7 +167,7 @@ class Check {
           what: line,
           step:
             details.keys === undefined
-              ? 'Review this warning before you migrate. It does not prevent a Warren node from starting.'
+              ? 'Change the configuration if you did not intend this. A Warren node can start either way.'
               : 'You can remove these lines.',
         });
   }
@@ -255,7 +255,7 @@ class Check {
         },
         {
           what: 'Retained MQTT messages are not part of the definitions, and no RabbitMQ API lists their topics',
-          step: `Write the topics to a file, then run the migration with --retained-topics topics.txt. If RabbitMQ has several nodes, also pass their management API addresses in --from-nodes. To create topics.txt, run this read-only query on a RabbitMQ node: ${listCommand} > topics.txt`,
+          step: `Create topics.txt with the query that follows, then run "warren migrate" with --retained-topics topics.txt. The query only reads the topic names. Run it on a RabbitMQ node: ${listCommand} > topics.txt`,
         },
       );
     return notes;

@@ -142,7 +142,7 @@ async function compareQueue(
 ): Promise<string | null> {
   const lesser = lesserKindOf(listed, own);
   if (lesser !== null)
-    return `${lesser}. On Warren, consume any messages that you need from ${labelOf(own)}, then delete that queue. The migration declares it again to match the source broker, at the latest when you rerun this command`;
+    return `${lesser}. On Warren, consume any messages that you need from that queue, and delete the queue. Then rerun this command to recreate the queue with the source broker's settings`;
   const compare = (row: QueueRow) => stricterSettingOf(row, own, getsDeadLetters);
   const { certainDefinition: certain } = listed;
   let queue = listed;

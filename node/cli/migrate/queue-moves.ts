@@ -184,10 +184,9 @@ export class QueueMoves {
     if (failedTries >= triesMaxOf(limit) && !ignoresDeliveryLimits) {
       const failed = failedTries === 0 ? '' : `${countOf(failedTries, 'attempt')} to move the messages failed, and `;
       throw new QueueLeft(
-        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails. The ` +
-          'source broker counts each failed attempt as a failed delivery, in addition to the failed deliveries that ' +
-          'a message had before the migration. Fix the cause of any earlier failure, or raise the limit on the ' +
-          'source broker. To accept the risk, add --ignore-delivery-limits',
+        `${failed}the delivery limit of ${limit} may drop messages if the next attempt to move them fails. ` +
+          "Each failed attempt adds to a message's delivery count, which may already be near the limit. Raise the " +
+          'limit on the source broker, or add --ignore-delivery-limits to accept the risk',
       );
     }
     // The try counts as failed until it ends, because a killed command cannot count it afterwards.
@@ -256,7 +255,7 @@ export class QueueMoves {
     const { user } = this.#options.address;
     if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode) && !message.includes('connection limit'))
       return (
-        `${message}. Grant read permission on the source broker. This command replaces the user's permissions in the vhost: ` +
+        `${message}. Grant read permission on the source broker. The following example also removes the user's configure and write permissions in the vhost: ` +
         `rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`
       );
     return `${message || code}${code === undefined ? '' : '. Use --from-amqp to specify another AMQP address'}`;

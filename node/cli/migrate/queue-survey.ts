@@ -114,22 +114,22 @@ export async function surveyExchanges(
   };
   const exchanges = await readDelaying(there);
   const lineOf = (exchange: ExchangeRow, reason: string) =>
-    `any delayed messages in exchange ${labelOf(exchange)}: ${reason}`;
+    `delayed messages in exchange ${labelOf(exchange)}. ${reason}`;
   if (totals.messages_delayed !== undefined)
     return exchanges.map((one) =>
-      lineOf(one, `the total number of delayed messages in the source cluster is ${totals.messages_delayed}`),
+      lineOf(one, `The source cluster has ${totals.messages_delayed} in total, and some may be in this exchange`),
     );
   if (exchanges.length === 0) return [];
   const rows = nodes.length === 0 ? exchanges : (await Promise.all(nodes.map(readDelaying))).flat();
   const missing = await nodesLeftOut(there, nodes);
   return exchanges.flatMap((one) => {
     const count = rows.reduce((sum, row) => sum + (labelOf(row) === labelOf(one) ? (row.messages_delayed ?? 0) : 0), 0);
-    if (count > 0) return lineOf(one, `the exchange reports ${countOf(count, 'message')}`);
+    if (count > 0) return lineOf(one, `The exchange reports ${countOf(count, 'message')}`);
     if (missing.length === 0) return [];
     return lineOf(
       one,
-      `no count is available from ${missing.join(', ')}. Set --from-nodes to the management API addresses of all ` +
-        'source nodes',
+      `There may be some on ${missing.join(', ')}, which this command did not check. Set --from-nodes to the ` +
+        'management API addresses of all source nodes',
     );
   });
 }

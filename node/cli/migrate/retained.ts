@@ -32,7 +32,7 @@ export interface RetainedOptions {
   readonly signal: AbortSignal;
 }
 
-export const unlistedTopics = `retained MQTT messages are copied only for topics to which an MQTT session subscribes, because RabbitMQ has no API that lists retained messages. To copy all retained messages, run the following command on a RabbitMQ node, then add --retained-topics topics.txt: ${listCommand} > topics.txt`;
+export const unlistedTopics = `retained MQTT messages are copied only for topics to which an MQTT session subscribes. To copy all of them, create topics.txt with the query that follows, then rerun "warren migrate" with --retained-topics topics.txt. Run this read-only query on a RabbitMQ node: ${listCommand} > topics.txt`;
 
 /** A long copy reports its progress, and saves its record, this often. */
 const progressMilliseconds = 5_000;

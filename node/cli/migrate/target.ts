@@ -189,11 +189,11 @@ export class MigrateTarget {
     if (answer?.status === created && this.#filled.has(label)) this.deleted.add(label);
     if (own.auto_delete)
       this.#note(
-        `cannot keep ${label} from expiring: this command cannot reset the expiry timer (x-expires) of an ` +
-          'auto-delete queue. Connect a consumer to the queue on Warren',
+        `the auto-delete queue ${label} may expire on Warren during the migration (x-expires). To prevent this, ` +
+          'connect a consumer to the queue on Warren',
       );
     else if (answer !== null && answer.status >= 300)
-      this.#note(`cannot keep ${label} from expiring: ${this.#here.refusalOf(answer)}`);
+      this.#note(`queue ${label} may expire on Warren during the migration: ${this.#here.refusalOf(answer)}`);
     return expiry;
   }
 
@@ -216,9 +216,8 @@ export class MigrateTarget {
       await this.storeRetained(vhost, { topic, payload }).catch((error: unknown) => {
         if (!(error instanceof QueueLeft)) throw error;
         this.#note(
-          `cannot record which MQTT data was copied in vhost '${vhost}'. If you run the migration again, MQTT data ` +
-            'that clients have since deleted on Warren will be copied again. The record is saved as a retained ' +
-            `message, and ${error.message}`,
+          `cannot save the progress of the MQTT migration in vhost '${vhost}': ${error.message}. If you run the ` +
+            'migration again, MQTT data that clients have deleted on Warren may reappear',
         );
       });
     });

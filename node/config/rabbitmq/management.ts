@@ -84,7 +84,7 @@ export const managementRules: Rules = {
   'management.cors.allow_origins.': unsupported(noCors),
   'management.restrictions.operator_policy_changes.disabled': only(
     ['false'],
-    'every administrator may change operator policies. For users who must not change them, use the policymaker tag instead of administrator',
+    'Warren does not support locking operator policies. To prevent a user from changing them, give the user the policymaker tag instead of the administrator tag',
   ),
   'management.': unused(ownServer),
   'management_agent.': unused(ownServer),

@@ -62,7 +62,7 @@ export const mqttRules: Rules = {
   ),
   'mqtt.sparkplug': only(
     ['false'],
-    "MQTT clients can use Sparkplug topics in Warren without this setting. If AMQP clients also use these topics, replace 'spBv1___0' with 'spBv1/0' in their routing keys",
+    "Warren supports Sparkplug topics without this setting. In AMQP routing keys, the topic prefix 'spBv1.0' becomes 'spBv1/0', so update any AMQP clients that use RabbitMQ's form 'spBv1___0'",
   ),
   'mqtt.message_interceptors.': interceptor,
   'mqtt.retained_message_store': (value, others, rest) =>
