@@ -36,7 +36,7 @@ export const RestoreRun = v.object({
         ),
         isAlone: about(
           flag,
-          'True if the restore has confirmed that the cluster was empty at its start. A resumed restore skips that check, because it may already have added data.',
+          'True once the restore has passed its initial check that the cluster is empty. The value stays true if the restore is interrupted and resumed.',
         ),
         queuesDone: about(
           v.optional(integer),
@@ -78,11 +78,11 @@ export const RestoreState = v.object({
   run: about(v.nullable(integer), 'The start time of the full restore that is in progress, or null.'),
   rival: about(
     v.nullable(text),
-    'If another restore into this queue or stream is still in progress or was interrupted, the backup that the other restore uses. Otherwise null.',
+    'Identifies the backup of another, unfinished restore into this queue or stream. Null if there is no such restore.',
   ),
   has_readers: about(
     flag,
-    'True if the stream has consumers but has not received any records yet, restored or published. Kafka and Redis clients do not count as consumers.',
+    'True if consumers are waiting for the first record of the stream. Always false once the stream has received a record. Kafka and Redis clients do not count as consumers.',
   ),
   max_age: about(v.nullable(integer), "The stream's retention time in milliseconds. Null means no limit."),
 });

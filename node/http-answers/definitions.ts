@@ -9,7 +9,7 @@ const limits = v.record(text, integer);
 const accounts = v.optional(
   about(
     table,
-    "Maps AWS account IDs to virtual hosts, because Warren uses the account ID in an ARN to identify a virtual host. Only SQS queues have this field. The keys are the account IDs of the queue and of its dead-letter queue. Each value is the name of a virtual host, or null for the queue's own virtual host.",
+    "Present only on an SQS queue and on the parameter that stores its SQS attributes. Maps the account IDs in the ARNs of the queue and its dead-letter queue to virtual host names. A null value means the queue's own virtual host.",
   ),
 );
 

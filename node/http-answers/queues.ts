@@ -144,7 +144,7 @@ export const Queue = v.object({
     ),
     last_offset: about(
       integer,
-      'For a stream with transactions, the offset where reading starts when a consumer sets `x-stream-offset` to `last`.',
+      'The offset where a consumer starts if it sets `x-stream-offset` to `last`. This is at or shortly before the newest committed record that consumers can read. Present only for streams that have had transactions.',
     ),
     behind: about(known, 'For a stream, the lag of its slowest consumer or Redis consumer group.'),
     message_balance: about(

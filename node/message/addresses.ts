@@ -79,7 +79,7 @@ const activeMqForms: readonly (readonly [types: string, form: RegExp, problem: s
     true,
   ],
   ['queue', /(^|\.)[*>#](\.|$)/, 'contains a wildcard, which only topics support: specify each queue separately', true],
-  ['topic', /(^|\.)>\./, "has the wildcard '>' before its last word: put '>' at the end, or use '*' or '#'", true],
+  ['topic', /(^|\.)>\./, "has text after the wildcard '>': put '>' at the end, or use '*' or '#'", true],
   [
     'queue topic',
     /^(ActiveMQ\.Advisory\.|activemq\.notifications$)/,
@@ -144,7 +144,7 @@ export function readAddress(text: string, stated: DestinationType | null, names:
   if (isQueue && names.hasQueue(key!)) return address;
   const found = activeMqForms.find(([types, form]) => types.includes(isQueue ? 'queue' : 'topic') && form.test(rest));
   if (found !== undefined) {
-    const literal = isQueue ? 'declare the queue first' : `write /exchange/${topicExchange}/KEY`;
+    const literal = isQueue ? 'declare the queue first' : `write /exchange/${topicExchange}/ followed by the name`;
     return found[3]
       ? `${found[2]}. To use a ${isQueue ? 'queue' : 'topic'} with exactly this name, ${literal}`
       : found[2];

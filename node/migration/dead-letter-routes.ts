@@ -91,7 +91,7 @@ export class DeadLetterRoutes {
     if (lesser !== null) return lesser;
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
-      return `alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but is ${shownSetting(alternate)} on the source broker. On Warren, the exchange has ${own.policy ? `the policy '${own.policy}'` : 'no policy'}`;
+      return `that exchange's alternate-exchange is ${shownSetting(ownAlternate)} on Warren, but is ${shownSetting(alternate)} on the source broker${own.policy ? ` (check the policy '${own.policy}' on Warren)` : ''}`;
     // Exclusive queues are not migrated, and an MQTT client that has moved changes its own subscriptions.
     const bindings = (this.#bindings.get(name) ?? []).filter(
       (one) => !bindsSession(one) && (one.destination_type !== 'queue' || !this.queues.get(one.destination)?.exclusive),

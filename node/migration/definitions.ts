@@ -95,13 +95,16 @@ export function differentDefinitions(
       if (section === 'queues' ? isSessionQueue(item.name) : section === 'bindings' && bindsSession(item)) return [];
       const own = known.get(nameOf(section, item));
       const name = names[section]!.map((field) => `${field} ${shown(item[field])}`).join(', ');
-      if (own === undefined) return limitsNothing(item) ? [] : [`${section}, ${name}: missing on Warren`];
+      if (own === undefined)
+        return limitsNothing(item) ? [] : [`the '${section}' entry with ${name} is missing on Warren`];
       // Hashes of different algorithms say nothing about the passwords.
       const hasOwnPassword = item.name === login || item.hashing_algorithm !== own.hashing_algorithm;
       const different = fields
         .filter((field) => field !== 'password_hash' || !hasOwnPassword)
         .filter((field) => !isDeepStrictEqual(contentOf(item, field), contentOf(own, field)));
-      return different.length === 0 ? [] : [`${section}, ${name}: differs on Warren in ${different.join(', ')}`];
+      return different.length === 0
+        ? []
+        : [`the '${section}' entry with ${name} has a different value for ${different.join(', ')} on Warren`];
     });
   });
 }
@@ -141,7 +144,7 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   else if (isRemote(bridge))
     add(
-      'has a URI that specifies a host. Its imported copy in Warren could compete with the original or publish to the old broker, so the copy is paused',
+      'connects to a broker by address. Its imported copy in Warren could consume from the same queue as the original, or publish to the old broker, so the copy is paused',
       'If a URI points to the old broker, change that URI in the copy. When the clients move to Warren, resume the copy and delete the original.',
     );
   else
@@ -156,8 +159,8 @@ function notesOfBridge(bridge: Item): Note[] {
     );
   if (value['src-exchange'] && value['src-protocol'] === 'local')
     add(
-      `reads from exchange '${value['src-exchange']}', and might use a server-named queue (amq.gen-…) to do so. Such a queue is imported too, but the shovel's copy in Warren does not consume from it`,
-      'If Warren has that queue, delete it after the migration.',
+      `reads from exchange '${value['src-exchange']}', so the import may include its server-named queue (amq.gen-…). In Warren, the shovel does not use that queue`,
+      'After the migration, look for that queue in Warren and delete it.',
     );
   return notes;
 }

@@ -113,8 +113,8 @@ export class Senders {
 }
 
 function unknownSender(signature: Signature | null): SqsError {
-  const wayOut =
-    "Sign the request with a Warren user's access key (create one with POST /api/users/NAME/access-keys). A request without a valid key runs as the user 'guest', and works only while 'guest' has its initial password. Such a request must come from the node's own machine, without a proxy, to an address such as localhost or 127.0.0.1.";
+  // The fallback to 'guest' did not apply: it needs the initial password, and a local request that passed no HTTP proxy.
+  const wayOut = "Sign the request with a Warren user's access key (create one with POST /api/users/NAME/access-keys).";
   if (signature === null) return new SqsError('AccessDeniedException', `The request is not signed. ${wayOut}`);
   return new SqsError('UnrecognizedClientException', `The access key in the request is not recognized. ${wayOut}`);
 }

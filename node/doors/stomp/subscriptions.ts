@@ -169,7 +169,7 @@ export class Subscriptions {
       throw invalid(
         'destination',
         headers.get('destination')!,
-        'it must be a topic, because the frame has a durable subscription name. For a durable subscription to a destination that is not a topic, add the header durable:true',
+        'a subscription name works only with a topic. For this destination, send the header durable:true instead of the subscription name',
       );
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
@@ -194,7 +194,7 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
       const text =
-        'this connection has too many topic subscriptions that can match the same message (stomp.overlap.max), so the new subscription needs its own queue. The user does not have permission to declare that queue: grant the permission, or use fewer such subscriptions';
+        "this connection has too many topic subscriptions that can match the same message (stomp.overlap.max). To allow more, give the user permission to declare queues whose names start with 'stomp-subscription-'";
       throw new BrokerError('access-refused', text);
     }
     const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
@@ -272,7 +272,8 @@ export class Subscriptions {
       ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
-      const text = `the durable subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE. Warren did not change it: this connection has waited for another connection to release a durable subscription, so this SUBSCRIBE may be out of date. To change the subscription, reconnect and subscribe again`;
+      // While this connection waited for any durable subscription, a newer connection of the client may have changed this one.
+      const text = `the durable subscription in queue '${name}' has a different topic or selector than this SUBSCRIBE, and was not changed. To change the subscription, reconnect and subscribe again`;
       throw new BrokerError('resource-locked', text);
     }
     return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));
@@ -333,7 +334,7 @@ export class Subscriptions {
       throw invalid(
         'reply-to',
         name,
-        "another subscription already has that value as its id. Warren needs the value as the id of the reply queue's subscription: change 'reply-to' or the other subscription's id",
+        'that value is already the id of a subscription on this connection. Choose a different name for the reply queue',
       );
     const subscription = this.#deliveries.open(name, name, 'auto', false);
     this.#running.set(name, { subscription, text: name, queue: null, isChosen: false });

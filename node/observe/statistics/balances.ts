@@ -105,7 +105,7 @@ const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
 
 function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Metadata): string {
   if (reason === 'deleted_with_queue' && clientIdOf(name) !== null)
-    return 'an MQTT session is deleted when it expires or when its client connects with a clean start. Connect without a clean start, or raise the session expiry';
+    return 'to keep the queue of an MQTT session, connect without a clean start, and set a session expiry that is longer than the client stays offline';
   if (reason === 'dropped_at_limit' && metadata.effectiveArguments(uid)?.['x-overflow'] === 'reject-publish')
     return 'raise the length limit or add consumers. If this is a dead-letter queue, set the dead-letter strategy to at-least-once on the queues that dead-letter to it. Dead letters then wait until this queue has space';
   return lossTexts[reason]!.hint;

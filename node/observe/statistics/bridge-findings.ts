@@ -135,8 +135,8 @@ export const findingOfLinks = (clusterName: string, linkCount: number): Conditio
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
   text: `Policies require more federation links than the limits allow: Warren runs only ${count(linkCount, 'link')}`,
-  cause: `each federated queue or exchange needs one link per upstream. Either the total exceeds bridges.links.max, or the policies of one virtual host use more than ${searchesMax} different upstream sets and upstream patterns`,
-  hint: 'if the number of links equals bridges.links.max, narrow the policy patterns or raise that setting on every node. Otherwise, use fewer different upstream sets and upstream patterns',
+  cause: `the policies need more links than bridges.links.max, or one virtual host uses more than ${searchesMax} upstream sets and upstream patterns in total`,
+  hint: `if bridges.links.max is ${linkCount}, raise it on every node. Otherwise, use fewer upstream sets and upstream patterns`,
 });
 
 /** Returns the finding of a queue that only pushes or only shovels read; null: it does not grow. */

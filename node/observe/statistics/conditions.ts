@@ -87,7 +87,8 @@ function clusterConditions({ nodes, placements, groups, clusterName, name }: Clu
       object: cluster,
       text: 'The cluster has lost its quorum: declarations fail and publishing is blocked',
       cause: `${causeOfLoss(down.length, nodesDown.length, members.size)} cannot be reached from ${name}`,
-      hint: `if ${name} logs "its data directory is an old copy", replace ${name} with a new node. Otherwise, ${network}`,
+      // The other nodes may be running but reject this node, for example if its data directory is an old copy. The log says so.
+      hint: `look for connection errors in the log of ${name}. Then ${network}`,
     });
   const stuck = placements.filter(({ voters }) => voters.filter(isUp).length * 2 <= voters.length);
   if (stuck.length > 0)
@@ -294,7 +295,7 @@ function obstacleTo(
   if (full.length > 0)
     return {
       cause: `this zone contains too many replicas, and Warren cannot move them to other zones while these nodes are low on disk space: ${list(full)}`,
-      hint: `free disk space on ${list(full)}, or add another node in the same zone`,
+      hint: `free disk space on ${list(full)}, or add a node in the same zone as ${list(full)}`,
     };
   return { cause: 'this zone still contains too many replicas of these shards', hint: progress };
 }

@@ -27,9 +27,9 @@ function tooMany({ node, others }: OwnProcesses): Condition[] {
           severity: 'warning',
           kind: 'process-surplus',
           object: { kind: 'node', name: node },
-          text: `Node ${node} cannot remove its extra process ${name} yet, so it runs more processes than node.processes specifies`,
+          text: `Node ${node} runs more processes than node.processes specifies, because process ${name} cannot leave the cluster yet`,
           cause: state.cannotLeave,
-          hint: `fix the reported cause. Warren then removes process ${name} from the cluster automatically. Until then, the process continues to run normally`,
+          hint: `fix the reported cause. You do not need to retry: Warren keeps trying to remove process ${name}, which runs normally until then`,
         },
   );
 }

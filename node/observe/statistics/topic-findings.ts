@@ -93,9 +93,9 @@ const driftOf = (topic: TopicState): Condition => ({
   kind: 'topic-settings-drifted',
   object: objectOf(topic),
   text: `Topic ${topic.name} may remove records earlier than its retention settings specify`,
-  cause:
-    'each partition is stored in a stream, and these streams have different retention limits than the topic. The difference dates from release 0.2, and the upgrade from 0.2 is not finished yet',
-  hint: 'set the retention again with "warren topics change", which applies it to the streams even if the value is unchanged. Alternatively, finish the upgrade: Warren then applies the longer retention to both the topic and its streams',
+  cause: 'the partitions of this topic still use their own retention limits from release 0.2',
+  // Finishing the upgrade from 0.2 also resolves this: the topic and its partitions then get the longer retention.
+  hint: 'set the retention of the topic again with "warren topics change"; repeating the current value is enough',
 });
 
 function adjustmentOf(topic: TopicState): Condition | null {
@@ -106,11 +106,11 @@ function adjustmentOf(topic: TopicState): Condition | null {
     severity: 'warning',
     kind: 'topic-settings-reconciled',
     object: objectOf(topic),
-    text: `The upgrade from release 0.2 found conflicting retention limits for topic ${name}, and kept the longer limits`,
+    text: `The upgrade from release 0.2 found different retention limits on topic ${name} and its partitions, and kept the longer retention`,
     cause:
       changed === ''
-        ? 'in release 0.2, the streams that store the partitions could have their own limits. The limits of the topic were longer, so they now apply to the streams too'
-        : `in release 0.2, the streams that store the partitions could have their own limits. The upgrade set ${changed} on the topic`,
+        ? 'the topic had a longer retention than its partitions, so the partitions now use the retention of the topic'
+        : `a partition had a longer retention than the topic, so the upgrade set ${changed} on the topic`,
     hint: 'check that the topic has the retention that you want. To clear this warning, set any topic setting with "warren topics change"; repeating the current value is enough',
   };
 }

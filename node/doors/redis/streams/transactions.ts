@@ -112,7 +112,7 @@ function conflictOf({ login }: Client, calls: readonly Call[]): string | null {
     for (const request of requests) {
       const [{ kind }, key] = [request, request.keys[0]!];
       if (kind === 'delete' && (named.has(key) || login.lists?.isOfStream(request)))
-        return `the stream '${keyOfQueue(key)}' cannot be deleted in a transaction with stream commands: send DEL separately, empty the stream with XTRIM, or recreate the stream with XADD later in the same transaction`;
+        return `the transaction contains stream commands, so it cannot also delete the stream '${keyOfQueue(key)}': send DEL separately`;
       if (kind !== 'type' && createdLater.has(key))
         return `the transaction uses the key '${keyOfQueue(key)}' as a lock and as a stream: give the stream another name`;
     }

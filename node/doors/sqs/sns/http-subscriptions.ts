@@ -77,7 +77,7 @@ export async function definePush(
   const push = { vhost: topic.vhost, component: pushComponent, name };
   if (context.admin.metadata.parameters.parameter(topic.vhost, pushComponent, name) !== undefined)
     throw invalidParameter(
-      `Endpoint: the subscription needs a push (an HTTP delivery job) named '${name}', but a different push already has that name. Delete the existing push first`,
+      `Endpoint: Warren cannot create the HTTP delivery job '${name}' for this subscription, because another job has that name. Delete the other job with 'warren pushes delete'`,
     );
   const value = { topic: topic.name, ...address, attributes: JSON.stringify(attributes), pending: true };
   await context.pushes.put(by, push, value, true).catch((error) => {

@@ -83,7 +83,7 @@ export const subscriptionOperations: SnsOperations = {
       const password = address?.headers?.authorization;
       if (url !== address?.url || (password !== undefined && password !== headers?.authorization))
         throw invalidParameter(
-          `Endpoint: the subscription already exists, and its push (HTTP delivery job) '${name}' has a different URL or password than this request. Update the push, or unsubscribe first`,
+          'Endpoint: the subscription already exists, but it has a different password or its URL was edited. Unsubscribe, then subscribe again',
         );
       if (one.isPending) await askToConfirm(context, caller, topic, one);
     }
