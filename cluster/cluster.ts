@@ -244,7 +244,7 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     clock: ports.clock,
     readsMax: limits.streams.readsMax,
     damaged: ({ group, range }, error) =>
-      events.log('error', 'stream records on this node are damaged; copying them from another node', {
+      events.log('error', 'stream records on this node are damaged or unreadable; copying them from another node', {
         group,
         range,
         error: error.message,

@@ -339,11 +339,9 @@ export function notYetInForce(novelty: Novelty, what: string, metadata: KnownNod
     const first = names === '' ? '' : `every node runs this release (not yet upgraded: ${names}) and `;
     return `${what} is available once ${first}the upgrade is finished: run "warren upgrade finish"`;
   }
-  const missing =
-    names === ''
-      ? 'all nodes already do, but the cluster is still enabling the feature: try again in a moment'
-      : `not yet upgraded: ${names}`;
-  return `${what} is available once every node runs this release (${missing})`;
+  return names === ''
+    ? `${what} is not available yet, because the cluster is still enabling the features of this release. Try again in a moment`
+    : `${what} is available once every node runs this release (not yet upgraded: ${names})`;
 }
 
 /** A version is sent as one byte. */

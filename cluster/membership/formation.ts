@@ -275,12 +275,12 @@ class Forming {
     const { clusterId } = peer;
     if (this.#prepared?.clusterId === clusterId) return this.#commit(this.#prepared);
     const { nodeName } = this.#options;
-    const what = this.#prepared === null ? 'is empty' : 'contains only an unfinished attempt to form a new cluster';
+    const what = this.#prepared === null ? 'is empty' : 'contains only setup files';
+    // With its old name, the node could help elect a leader that lacks some confirmed messages.
     this.#refuse(
-      `node ${nodeName} appears to have lost its data: its data directory ${what}. ` +
-        `Node ${peer.name} is already in a cluster (${clusterId}) ` +
-        `that ${nodeName} was part of. A node that lost its data must not rejoin under its old name, because it could help elect a leader that lacks some ` +
-        'confirmed messages. Those messages would be lost. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
+      `node ${nodeName} appears to have lost its data: its data directory ${what}, ` +
+        `but its cluster is already running on node ${peer.name} (cluster ID ${clusterId}). ` +
+        'Rejoining under the same name could lose confirmed messages. Restore the data directory, or replace the node with one that has a new name (warren cluster replace)',
     );
   }
 

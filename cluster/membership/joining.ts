@@ -324,20 +324,20 @@ export class Door {
   /** The process has an empty folder, so the data of the member with its name is lost. Returns what it waits for. */
   async #letGo({ node, name, state }: MemberRecord): Promise<string> {
     const { isUp, leave, report } = this.#context;
-    const who = `process '${name}' (an additional process of this node)`;
+    const who = `process '${name}' (one of the joining node's processes)`;
     if (state !== 'leaving') {
       if (isUp(node))
         return `an earlier instance of ${who} is still running. The new instance has an empty data directory, and can join only after the earlier instance exits`;
       const problem = await leave(node);
       if (problem !== null)
-        return `${who} has lost its data. Before the process can rejoin, the cluster must remove its old membership, which is not possible yet: ${problem}`;
+        return `${who} has lost its data and must leave the cluster before it rejoins. It cannot leave yet: ${problem}`;
       report(
         'warn',
         "one of a node's broker processes has lost its data; the process will leave the cluster and rejoin empty",
         { node, name },
       );
     }
-    return `${who} has lost its data. The process will rejoin once the replicas that it held have been rebuilt on other nodes`;
+    return `${who} has lost its data. It will rejoin once its replicas have been rebuilt on other nodes`;
   }
 
   #welcome(node: number): Answer {

@@ -139,7 +139,7 @@ export class Rebuilds {
     const isTold = (statusOf(leader)?.members.length ?? 0) > 0;
     return isTold
       ? [...others]
-      : `node ${leader}, the leader of the cluster metadata, has not yet reported which nodes have replicas of the metadata`;
+      : `node ${leader}, the leader of group ${id} (the cluster metadata), has not yet reported the group's members`;
   }
 
   #problemWith(id: number, others: readonly number[]): string | null {

@@ -344,13 +344,14 @@ export class Keeper {
     // The ranges that an offered one is to replace have its records, too.
     if (machine.offer?.number === id.range) throw new Unavailable('the leader does not have the segment');
     if (!this.#missing.add(id, mayHave, clock.now())) return;
+    // In the log, `range` is the number of the segment file, and `mayBeAt` lists the nodes that may have a copy.
     if (mayHave.length === 0) report('error', 'stream records are lost: no node has them', { ...id });
     else
-      report(
-        'warn',
-        "stream records are missing on this node and could not be copied yet ('range' is the number of the segment file; 'mayBeAt' lists the nodes that may have a copy)",
-        { ...id, mayBeAt: mayHave.join(' '), problem },
-      );
+      report('warn', 'a range of stream records is missing on this node and could not be copied from other nodes yet', {
+        ...id,
+        mayBeAt: mayHave.join(', '),
+        problem,
+      });
   }
 
   /** Null, or why this node's segment cannot be taken. */

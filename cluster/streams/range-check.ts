@@ -26,20 +26,18 @@ export class RangeCheck {
     const sum = this.#sum;
     block.eachRecord(0, (record) => {
       if (record.offset < sum.next)
-        throw new SegmentError(`record ${record.offset} of the stream with ID ${uid} is out of order`);
+        throw new SegmentError(`the copy has record ${record.offset} out of order (stream ID ${uid})`);
       sum.add(record);
     });
     if (sum.next < endOf(part)) return;
     if (sum.next > endOf(part) || sum.sum !== part.sum)
-      throw new SegmentError(
-        `the records of the stream with ID ${uid} in the segment do not match their expected offsets or checksum`,
-      );
+      throw new SegmentError(`the copy has wrong offsets or a wrong checksum (stream ID ${uid})`);
     this.#left.delete(uid);
   }
 
   /** All blocks were read. */
   end(): void {
     const [uid] = this.#left.keys();
-    if (uid !== undefined) throw new SegmentError(`the segment is missing records of the stream with ID ${uid}`);
+    if (uid !== undefined) throw new SegmentError(`the copy is incomplete (stream ID ${uid})`);
   }
 }

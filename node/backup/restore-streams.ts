@@ -111,10 +111,10 @@ async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], 
     if (!losesRecords(stream, age, job.now())) continue;
     const way =
       maxAge === null
-        ? 'To keep the records, restore the topic with --max-age 30d or --max-age forever'
-        : 'Check that --max-age is longer than the age of the oldest record in the topic, and that no policy sets a shorter max-age';
+        ? 'To keep them, delete the topic and restore it again with --max-age 30d or --max-age forever'
+        : 'To keep them, delete the topic and restore it again with a longer --max-age. If a policy sets a shorter max-age, change the policy first';
     const topic = describe('topic', { vhost: stream.vhost, name: stream.topic });
-    const warning = `${topic} will remove records as soon as it is restored, because some records in the backup are older than the topic's retention limit. ${way}`;
+    const warning = `${topic} will lose records right after the restore, because they are older than its retention limit. ${way}`;
     if (!told.has(warning)) reporter.note(warning);
     told.add(warning);
   }

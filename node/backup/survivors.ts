@@ -176,7 +176,7 @@ class JoinedSource implements Source {
       for (const row of queues)
         if (row.topic === undefined && !known.has(row.uid))
           doubts.push(
-            `the messages of ${describeQueue(row)} may be missing. The backup has the queue's definition from one node, but the node that should have its messages had not yet learned that the queue exists`,
+            `the messages of ${describeQueue(row)} may be missing, because the backup had to use a lagging node that did not have the queue yet`,
           );
     }
     for (const row of rowsOf(rows, 'bridge'))
@@ -188,7 +188,7 @@ class JoinedSource implements Source {
       const count = parts.reduce((sum, [, some]) => sum + some, 0);
       if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
         doubts.push(
-          `some dead letters and delayed messages may be missing. The node at ${one.name} was lagging and routed them with outdated bindings, so they may not have reached any queue in this backup. Messages affected: ${count}. To recover these messages, take a separate backup from ${one.name} alone`,
+          `some dead letters and delayed messages may be missing. The node at ${one.name} routed them with outdated bindings, so they may exist only on that node. To recover them, take a separate backup from that node, without --survivors. Messages affected: ${count}`,
         );
     }
     return doubts;

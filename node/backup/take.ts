@@ -246,6 +246,6 @@ function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
   return open === 0
     ? []
     : [
-        `open transactions in ${what} are not in the backup. Some may only look open: a commit that was confirmed to the producer before the outage may not have reached the surviving replica. Transactions affected: ${open}`,
+        `open transactions in ${what} are not in the backup. They may include transactions whose commit was confirmed to the producer and then lost in the outage. Transactions affected: ${open}`,
       ];
 }

@@ -94,8 +94,8 @@ function statOf(path: string): Stats | null {
 
 function describe(path: string, { code, stats }: Refused): string {
   if (code === 'EROFS') return `${path} is on a disk that is mounted read-only`;
-  const owner = stats === null ? '' : `, which belongs to ${nameOf(stats.uid)} (mode ${modeOf(stats)})`;
-  return `this process runs as user ${nameOf(ownId())} and has no permission to read and write ${path}${owner}`;
+  const owner = stats === null ? '' : ` (owner ${nameOf(stats.uid)}, mode ${modeOf(stats)})`;
+  return `this process runs as user ${nameOf(ownId())}, and the operating system does not let it read and write ${path}${owner}`;
 }
 
 function remedy(folder: string, { code, stats }: Refused): string {
@@ -103,7 +103,7 @@ function remedy(folder: string, { code, stats }: Refused): string {
   if (stats?.uid !== ownId()) return `To make this user the owner, run as root: chown -R ${ownIds()} ${quoted(folder)}`;
   const needed = stats.isDirectory() ? 0o700 : 0o600;
   return (stats.mode & needed) === needed
-    ? `The owner and mode are correct, but the operating system still denies access (${code}): check access control lists and file attributes`
+    ? `The owner and mode are correct, so check access control lists and file attributes (error ${code})`
     : `To grant the permission, run: chmod -R u+rwX ${quoted(folder)}`;
 }
 

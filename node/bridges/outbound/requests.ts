@@ -111,7 +111,8 @@ class Call implements Dispatcher.DispatchHandler {
     if (code === 'UND_ERR_INVALID_ARG' || code === 'UND_ERR_NOT_SUPPORTED')
       return this.#end({
         kind: 'unanswered',
-        reason: 'the request was not sent: the message or the push definition sets a header that HTTP does not allow',
+        reason:
+          'the request was not sent, because HTTP does not allow one of its headers. Correct the header in the message or in the push definition',
       });
     const isSilent = this.#bytesRead === 0;
     const mayHaveCrossed = isSilent && performance.now() - this.#began < crossingMilliseconds;

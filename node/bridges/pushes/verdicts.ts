@@ -34,7 +34,7 @@ const hints = {
   lambda: "AWS Lambda did not run the function; check the function's state and configuration",
   unreached: 'start the HTTP endpoint, or correct the URL',
   unanswered:
-    'if the response is missing, invalid or too large, check the log of the HTTP endpoint. If requests time out, raise the timeout of the push. If the endpoint is overloaded or Warren lacks memory, lower the concurrency of the push',
+    'if the request was sent, check the log of the HTTP endpoint, or give the push a longer timeout or a lower concurrency',
 };
 
 /** `now`: milliseconds since 1970. */

@@ -278,8 +278,8 @@ export class Amqp10Connection implements FrameSink {
         this.#expectsQueue && this.#isRabbitMq && fields.symbols(11, 'offered-capabilities').includes(streamCapability);
       if (this.hasFoundStream)
         return this.fail(
-          'has a stream, not a queue, at the source address',
-          'streams are supported: Warren reconnects automatically and then reads the source as a stream',
+          'reports that the source is a stream',
+          'no action is needed: Warren reconnects and reads the stream',
         );
       this.#attached = null;
       this.#transport.answered();

@@ -71,7 +71,7 @@ export class Transport {
             ? {
                 state: 'blocked',
                 reason,
-                hint: 'check the URI. If bridges.allow blocks the address, add the address to that setting on every node. If the URI names TLS files, every node needs valid copies in the directory set by bridges.tls.folder',
+                hint: 'correct the URI, or fix the cause on every node (bridges.allow lists the allowed addresses, and bridges.tls.folder is the directory for TLS files)',
               }
             : { state: 'down', reason, hint: reconnectHint },
         ),

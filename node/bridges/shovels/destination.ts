@@ -67,8 +67,8 @@ export function loopErrorOf(course: Course, routingKey: string): Hindrance | nul
   if (course === 'unknown')
     return blocked(
       'change',
-      'Warren cannot check the route of the next message for a loop, because the route has too many queues (limit: bridges.shovel.circle.queues.max)',
-      'raise the limit, or shorten the route: pause a shovel that would forward the message after this shovel',
+      'loop detection could not finish, because the next message would pass through too many queues (limit: bridges.shovel.circle.queues.max)',
+      'raise the limit, or pause a downstream shovel',
     );
   return null;
 }

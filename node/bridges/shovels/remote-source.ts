@@ -392,9 +392,9 @@ export class RemoteSource implements Source {
     this.#resting = {
       ...{
         state: 'down',
-        reason: `connections to the source keep closing before the first message arrives, or while the largest message so far is arriving. Last error: ${reason}`,
+        reason: `connections to the source keep closing before the next message has fully arrived. Last error: ${reason}`,
       },
-      hint: `Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying, because each lost connection may count toward the message's delivery limit on the remote broker. To retry immediately, pause and resume the shovel or federation link`,
+      hint: `Warren waits ${Math.ceil(milliseconds / 1_000)} s before retrying, to avoid using up the message's delivery attempts on the remote broker. To retry now, pause and resume the shovel or federation link`,
     };
     this.#later('rest', milliseconds, () => {
       this.#resting = null;
@@ -432,8 +432,8 @@ export class RemoteSource implements Source {
     const position = this.#place === null || this.#isOver ? 0 : this.#place.read(message);
     if (position === 'foreign')
       return connection.fail(
-        'no longer has the original source stream, which was replaced by a new stream or by a queue',
-        'Warren automatically reads a new stream from its first record. To read a queue, remove x-stream-offset from the definition',
+        'no longer has the original source stream',
+        'if a new stream replaced it, Warren automatically reads that stream from the start. If a queue replaced it, remove x-stream-offset from the definition',
       );
     if (this.#lacking !== null) this.#lack(null);
     if (position === 'known') intake.repeated(message.tag);

@@ -94,7 +94,7 @@ export class Rewriter {
         : blocked(
             'change',
             `the next message may be in a loop: its hop count between brokers has reached ${hops}, and max-hops is ${hopsMax}`,
-            'break the loop, then raise max-hops on this shovel above the hop count of the waiting message. The shovel stays blocked until you raise max-hops',
+            `break the loop if there is one. Then, to unblock this shovel, raise its max-hops above ${hops}`,
           );
     if (counted === undefined && spent.length === 0) return withMoreHeaders(properties, firstHop);
     return withHeaders(properties, [...spent, hopsHeader], [longField(hopsHeader, hops + 1)]);

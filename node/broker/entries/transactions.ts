@@ -77,10 +77,11 @@ export async function commitTransaction(
       return assumedMissing.has(job.key) ? steps.map((step) => ({ ...step, expectsUnused: true })) : steps;
     });
     const inspected = inspectedBeforeClear(jobs);
+    // Across several writes, DEL could remove entries that another client adds just after the read.
     if (inspected !== undefined && !fitsOneWrite(placed))
       throw new BrokerError(
         'precondition-failed',
-        `the transaction reads and then deletes stream '${inspected}', but is too large to run in isolation from other clients. DEL could remove entries that another client adds just after the read. Make the transaction smaller, or put DEL first if you do not need to read the old stream`,
+        `the transaction is too large to read and then delete stream '${inspected}' atomically. Make the transaction smaller, or do not read the stream before DEL`,
       );
     const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
     if (outcome === 'outdated' && clock.now() < deadline) {
@@ -90,7 +91,7 @@ export async function commitTransaction(
     if (outcome === 'tooManyGaps')
       throw new BrokerError(
         'precondition-failed',
-        `nothing was changed, because the ranges that the transaction reads might contain more than ${transactionRunsMax} gaps (runs of deleted entries). Send the reads outside of MULTI. Alternatively, let Warren see in advance that each read is short: use COUNT, and start at an end of the stream (- or +)`,
+        `the transaction might read across more than ${transactionRunsMax} gaps left by deleted entries. Nothing was changed. Send the reads outside of MULTI`,
       );
     if (outcome !== 'sent')
       throw new BrokerError(

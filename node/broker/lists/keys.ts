@@ -105,7 +105,7 @@ function isShared(session: SessionContext, name: string): boolean {
 const sharedError = (name: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `'${name}' was not deleted, because a client of another protocol has just begun to use the key. To delete the remaining keys, send FLUSHDB again`,
+    `FLUSHDB did not finish, because a client of another protocol has just begun to use the key '${name}'. Send FLUSHDB again: it will skip that key and delete the rest`,
   );
 
 const streamTimeoutError = (name: string): BrokerError =>
@@ -242,7 +242,7 @@ export function deleteStream(session: SessionContext, name: string, reply: Reply
 export const apartFromLock = (lock: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `'${lock}' is a lock, and another key in the command is a queue in a different shard (Raft group), so the two keys cannot be used together: see the Redis page of the manual`,
+    `the key '${lock}' is in a different shard (Raft group) from another key in the command. Use a separate command or transaction for '${lock}'`,
   );
 
 const apart = (one: string, other: string): BrokerError =>

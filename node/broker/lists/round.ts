@@ -265,20 +265,20 @@ const unfit =
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `cannot read or trim the right end of the list '${key}' yet, because only other protocols have added its elements. The oldest element is shown on the left for now, but the first Redis pop or push can reverse that order. Pop the elements, or use the left end: LRANGE key 0 9 reads the 10 oldest elements, and LTRIM key 10 -1 removes them`,
+    `cannot read or trim the right end of the list '${key}' yet: other protocols filled the list, so its order is undecided until the first Redis pop or push. Use the left end instead: for example, LRANGE key 0 9 reads the 10 oldest elements`,
   );
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `LTRIM was rejected, because it could remove unread messages that other protocols have just added to the list '${key}'. Pop the elements instead, or use one MULTI in which LTRIM removes the elements that LRANGE has just read. For example, LRANGE key 0 9 reads the first 10 elements and LTRIM key 10 -1 removes them (for the last 10: LRANGE key -10 -1, LTRIM key 0 -11)`,
+    `LTRIM was rejected, because it could remove unread messages that other protocols have just added to the list '${key}'. Remove elements with LPOP or RPOP instead`,
   );
 const reversed = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `nothing was removed, because a pop from the left would now take the newest elements of the list '${key}'. Other protocols filled this list, so the first Redis pop or push chose its order, and reversed the order that an earlier read had shown. Pop from the right to get the oldest elements, or repeat this command to get the newest`,
+    `nothing was removed, because the order of the list '${key}' was reversed after a client read it. Pop from the right to get the oldest elements, or repeat this command to get the newest`,
   );
 const tooMuch =
-  'the request would take too long, so nothing was changed. Send fewer LREM and LPOS commands for long lists in one transaction. Each list is also an AMQP queue: if that queue has about a million requeued or high-priority messages, consume them over AMQP first';
+  'the request would take too long, so nothing was changed. Send fewer LREM and LPOS commands per transaction. If even a single command fails, the list has too many requeued or high-priority messages: consume them over AMQP first';
 
 const full = (key: string): BrokerError =>
   new BrokerError(
@@ -289,5 +289,5 @@ const full = (key: string): BrokerError =>
 const tooLong = (elementsMax: number): BrokerError =>
   new BrokerError(
     'content-too-large',
-    `the reply would have more than ${elementsMax} elements (redis.reply.elements.max): request fewer elements. The limit is temporarily lower while other clients have not yet read their large replies`,
+    `the reply would have too many elements: request fewer (redis.reply.elements.max is ${elementsMax}). If your request is already within that limit, Warren is busy with other large replies: try again later`,
   );

@@ -156,7 +156,7 @@ function problemOf(code: ResultCode | BrokerError | undefined, publishes: readon
     return notCommitted(`a large transaction needs twice its size on disk, and ${code.detail}`);
   // The machine has one code for both causes of a refusal.
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
-    ? '. It has too many messages or too many deduplication ids. Try again later, or shorten its x-deduplication-window so that it stores fewer ids'
+    ? ". The queue has reached either its length limit or its limit on stored deduplication ids. Try again later, or shorten the queue's x-deduplication-window"
     : '';
   if (code === ResultCode.rejected) return notCommitted(`a queue is full and rejected a message${otherCause}`);
   if (code === ResultCode.lost)
