@@ -45,7 +45,7 @@ export class CommitJudge {
           report(
             'torn',
             name,
-            `is a committed transaction that acknowledged the message "${id}", but that message was also delivered to ${acknowledgedBy.get(id) ?? 'the client that drained the queues at the end'}`,
+            `(a committed transaction) lost its acknowledgement of the message "${id}": the message was also consumed by ${acknowledgedBy.get(id) ?? 'the client that drained the queues at the end'}`,
           );
         acknowledgedBy.set(id, name);
       }
@@ -55,7 +55,7 @@ export class CommitJudge {
         report(
           'torn',
           id,
-          "is a message that a consumer acknowledged in a transaction. The message was removed, but none of the transaction's publishes were stored",
+          "(a message) was acknowledged in a transaction and removed, but none of the transaction's publishes were stored",
         );
     for (const id of left)
       if (!remaining.delete(id)) report('duplicate', id, 'was in its queue twice at the end of the run');

@@ -43,14 +43,14 @@ export class GroupJudge {
       this.#report(
         'back',
         place,
-        `is a partition that the consumer "${member}" resumed at offset ${offset}, although its group had committed offset ${committed}`,
+        `(a partition) was read again from offset ${offset} by the consumer "${member}", although its group had committed offset ${committed}`,
       );
     const seen = this.#seen[partition]!;
     if (offset > seen)
       this.#report(
         'lost',
         place,
-        `is a partition that the consumer "${member}" resumed at offset ${offset}, although no consumer in its group had received offset ${seen}`,
+        `(a partition) had records skipped: the consumer group should have read offset ${seen} next, but its member "${member}" got offset ${offset}`,
       );
     this.#seen[partition] = Math.max(seen, offset + 1);
   }

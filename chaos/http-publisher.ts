@@ -67,7 +67,7 @@ export class HttpPublisher {
       return true;
     } catch (error) {
       const isUnknown = error instanceof WarrenError && error.code === 'unavailable';
-      if (!isUnknown) this.#history.nonsense(channel, `could not publish a message: ${(error as Error).message}`);
+      if (!isUnknown) this.#history.nonsense(channel, `(a test client) could not publish: ${(error as Error).message}`);
       this.#history.outcome(place, 'unknown');
       return false;
     }

@@ -98,7 +98,7 @@ export class MqttLoad implements Load {
       if (signal?.aborted === true) return 'the run was interrupted before all remaining messages were consumed';
       if (performance.now() > deadline)
         return away.length === 0
-          ? 'timed out waiting for the MQTT subscribers to consume their remaining messages: messages were still arriving'
+          ? 'timed out waiting for the MQTT subscribers to finish: they were still receiving messages'
           : `a persistent MQTT session could not be resumed on node ${node}`;
     }
   }

@@ -61,10 +61,10 @@ delivered out of order, delivered without being published, or delivered again af
                      compose: the running cluster from docker-compose.yml, started with the chaos profile
                      amqp://…,amqp://…: the nodes of any AMQP broker; faults affect only client connections
   --nodes 1|3|5      the number of nodes in a local cluster; default: ${defaults.nodes}, or more if a scenario needs more
-  --rate N|full      the total publish rate in messages per second; default: ${defaults.rate}. A scenario is limited to
-                     two million events, because all events are kept in memory for the check
-  --protocol LIST    the client protocol: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. List several
-                     protocols to run them concurrently. kafka must run alone. kafka and mqtt need --target local
+  --rate N|full      the total publish rate in messages per second; default: ${defaults.rate}. Publishers slow down if a
+                     scenario would record more than two million client events, such as publishes and deliveries
+  --protocol LIST    the client protocol: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. To use several
+                     at once, separate them with commas. kafka must run alone. kafka and mqtt need --target local
   --qos 1|2          the QoS of MQTT publishers and subscribers; default: 1. With QoS 2, a duplicate is a violation
   --features LIST    the broker features that the workload uses:
                      ${features.join(', ')}.
@@ -75,7 +75,7 @@ delivered out of order, delivered without being published, or delivered again af
                        remote      shovels and federation with a second broker
                        sns         topics of the SNS API
                        broadcasts  MQTT and STOMP topic subscribers
-                       outages     auto-delete and x-expires queues, which must survive downtime
+                       outages     a check that a cluster outage does not delete auto-delete or x-expires queues
   --toxiproxy WHICH  the Toxiproxy that injects network faults:
                        embedded    the built-in implementation
                        path        the toxiproxy-server program on the PATH
@@ -221,10 +221,8 @@ function readFeatures(text: string): Feature[] {
   return wanted.map((name) => {
     const feature = features.find((known) => known === name);
     if (feature !== undefined) return feature;
-    const hint =
-      name === 'dedup'
-        ? 'deduplication is not tested, because the test allows duplicates and only counts them'
-        : 'no such feature';
+    // The test allows duplicates and only counts them.
+    const hint = name === 'dedup' ? 'this command cannot test deduplication' : 'no such feature';
     throw new Error(`--features = "${name}": ${hint}; the valid features are ${features.join(', ')}`);
   });
 }

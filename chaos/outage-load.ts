@@ -127,7 +127,7 @@ export class OutageLoad implements Load {
 
   #noteDeleted(queue: Watched): void {
     const early = Math.round(queue.promisedUntil - this.#uptime);
-    const text = `is a queue that was deleted at least ${early} ms too early (the cluster's downtime must not count toward a queue's expiry)`;
+    const text = `(an x-expires or auto-delete queue) was deleted at least ${early} ms too early. Cluster downtime must not count toward its expiry`;
     if (early > 0) this.#violations.push({ kind: 'existence', place: 0, subject: queue.name, text });
     queue.promisedUntil = 0;
   }

@@ -53,7 +53,7 @@ export class PushJudge {
   died(body: Buffer): void {
     const id = idOf(body);
     if (!isPoison(id))
-      this.#report('overcounted', id, 'is a message that was dead-lettered, although it is not a poison message');
+      this.#report('overcounted', id, '(a message) was dead-lettered, although it is not a poison message');
     this.#arrived(body, this.#dead);
   }
 

@@ -71,7 +71,7 @@ export class SnsJudge {
   answered(id: string, status: number, text = ''): void {
     if (status === 503) return;
     if (status !== 200)
-      return this.#report('nonsense', id, `is a message whose publish got the unexpected status ${status}: ${text}`);
+      return this.#report('nonsense', id, `(a message) got the unexpected publish status ${status}: ${text}`);
     const publish = this.#publishes.get(id)!;
     publish.isAnswered = true;
     if (publish.isPushed) this.address.confirmed(id);
@@ -83,7 +83,7 @@ export class SnsJudge {
     const publish = this.#publishes.get(id);
     this.#copies++;
     if (!publish?.queues.includes(queue))
-      return this.#report('phantom', id, `is a message that reached queue "${queue}", but should not have`);
+      return this.#report('phantom', id, `(a message) reached queue "${queue}", but should not have`);
     if (publish.reached.has(queue)) return this.#report('duplicate', id, `is in queue "${queue}" twice`);
     publish.reached.add(queue);
     if (!isTextOf(id, body))

@@ -43,14 +43,14 @@ export class StreamJudge {
   /** A reader that expected the record at `next` got this one. Returns the offset that it expects now. */
   read(reader: string, next: number, offset: number, id: string): number {
     if (offset !== next)
-      this.#report('order', id, `is a record that ${reader} got at offset ${offset}, when offset ${next} was next`);
+      this.#report('order', id, `(a record) reached ${reader} with offset ${offset} instead of offset ${next}`);
     const known = this.#records[offset];
     if (known === undefined) this.#first(offset, id);
     else if (known !== id)
       this.#report(
         'divergent',
         id,
-        `is the record that ${reader} got at offset ${offset}, but other readers got record ${known} at that offset`,
+        `(a record) reached ${reader} with offset ${offset}, but other readers got the record "${known}" at that offset`,
       );
     return offset + 1;
   }
@@ -58,7 +58,7 @@ export class StreamJudge {
   #first(offset: number, id: string): void {
     this.#records[offset] = id;
     if (!this.#sent.has(id))
-      return this.#report('phantom', id, `is the ID of the record at offset ${offset}, which no publisher sent`);
+      return this.#report('phantom', id, `(a record) is at offset ${offset}, but no publisher sent it`);
     if (this.#seen.has(id)) return this.#report('duplicate', id, `is also at offset ${offset}, but was sent only once`);
     this.#seen.add(id);
     this.#confirmed.delete(id);
@@ -66,7 +66,7 @@ export class StreamJudge {
     const [connection, number] = [id.slice(0, colon), Number(id.slice(colon + 1))];
     const last = this.#last.get(connection) ?? -1;
     if (number < last)
-      this.#report('order', id, `is a record that was sent before record ${connection}:${last}, but stored after it`);
+      this.#report('order', id, `(a record) was sent before the record "${connection}:${last}", but stored after it`);
     this.#last.set(connection, Math.max(last, number));
   }
 

@@ -41,7 +41,7 @@ export class TransactionJudge {
   became(transaction: string, fate: Fate): void {
     const known = this.#transactions.get(transaction)!;
     if (known.fate === 'aborted')
-      this.#report('uncommitted', transaction, `is a transaction that must abort, but a fenced producer ${fate} it`);
+      this.#report('uncommitted', transaction, `(a transaction) should have aborted, but a fenced producer ${fate} it`);
     else known.fate = fate;
   }
 
@@ -54,11 +54,11 @@ export class TransactionJudge {
     this.#reads++;
     const { input, transaction, place } = output;
     const known = this.#transactions.get(transaction);
-    const seen = `is a record that the test consumer "${reader}" read at partition:offset ${place}`;
+    const seen = `(a record) was read by the test consumer "${reader}" at ${place}`;
     if (!known?.inputs.includes(input))
       return this.#report('phantom', input, `${seen}, but no transactional producer wrote it`);
     if (known.fate === 'open' || known.fate === 'aborted')
-      return this.#report('uncommitted', input, `${seen}, although transaction ${transaction} is ${known.fate}`);
+      return this.#report('uncommitted', input, `${seen}, although its transaction "${transaction}" was ${known.fate}`);
     const found = this.#found.get(reader)!;
     const first = found.get(input) ?? output;
     found.set(input, first);
@@ -76,7 +76,7 @@ export class TransactionJudge {
           this.#report(
             'lost',
             input,
-            `is a record in the input topic, but the test consumer "${reader}" found no copy in the output topic`,
+            `(a record) is in the input topic, but the test consumer "${reader}" found no copy in the output topic`,
           );
       for (const [name, { fate, inputs }] of this.#transactions) {
         const count = inputs.filter((input) => found.get(input)?.transaction === name).length;
@@ -84,7 +84,7 @@ export class TransactionJudge {
           this.#report(
             count > 0 ? 'torn' : 'lost',
             name,
-            `is a transaction with ${inputs.length} records, but the test consumer "${reader}" found ${count}`,
+            `(a transaction) wrote ${inputs.length} records, but the test consumer "${reader}" found ${count}`,
           );
       }
     }

@@ -70,7 +70,11 @@ export class TransactionLoad {
       eachMessage: async ({ partition, message: { key, value, offset } }) => {
         if (`${key}` === lastKey) unread.delete(partition);
         else if (!readUncommitted)
-          this.judge.read(name, { input: `${key}`, transaction: `${value}`, place: `${partition}:${offset}` });
+          this.judge.read(name, {
+            input: `${key}`,
+            transaction: `${value}`,
+            place: `offset ${offset} of partition ${partition}`,
+          });
       },
     });
     return unread;

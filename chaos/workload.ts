@@ -298,7 +298,7 @@ export class Workload implements Load {
       if (quiet > (isMissing() ? quietMillisecondsMissing : quietMilliseconds)) break;
       if (performance.now() > deadline)
         incomplete = isOpen
-          ? 'timed out while draining the queues: messages were still arriving'
+          ? "timed out while draining the queues: the test's consumers were still receiving messages"
           : 'a queue could not be consumed through at least one of the nodes';
       else if (signal?.aborted === true)
         incomplete = 'the run was interrupted before all remaining messages were consumed';

@@ -75,8 +75,9 @@ export const pushWords = ({ confirmed, taken, dead, repeats }: PushCounts): stri
   `${count(confirmed)} confirmed to the publisher, ${count(taken)} delivered, ${counted(dead, 'dead letter')}, ${counted(repeats, 'duplicate')}`;
 
 export const snsWords = ({ answered, unanswered, unansweredStored, copies, address }: SnsCounts): string =>
-  `${count(answered)} confirmed, ${count(unanswered)} unconfirmed (${count(unansweredStored)} of those stored anyway), ` +
-  `${count(copies)} message copies in subscribed queues; messages for the HTTP subscriber: ${pushWords(address)}`;
+  `${count(answered)} publishes confirmed, ${count(unanswered)} unconfirmed (${count(unansweredStored)} of those stored anyway); ` +
+  `subscribed queues: ${counted(copies, 'message')}; ` +
+  `HTTP subscriber: ${counted(address.taken, 'distinct message')}, ${counted(address.repeats, 'duplicate')}, ${counted(address.dead, 'dead letter')}`;
 
 /** Each text completes the sentence "The target allows the test to …". */
 export const abilityWords: Readonly<Record<Ability, string>> = {
@@ -113,14 +114,14 @@ export const violationLabels: Readonly<Record<Violation['kind'], string>> = {
   unroutable: 'message wrongly returned',
   unreturned: 'message not returned',
   'late return': 'message returned too late',
-  existence: 'queue wrongly missing or present',
+  existence: 'missing or unexpected queue',
   hidden: 'queue wrongly reported as empty',
   purge: 'wrong purge count',
-  overcounted: 'too many failed deliveries counted',
+  overcounted: "broker's delivery count too high",
   unanswered: 'missing response',
   leftover: 'queue not empty after draining',
-  divergent: 'inconsistent message counts',
-  nonsense: 'protocol violation',
+  divergent: 'inconsistent reads',
+  nonsense: 'unexpected broker response',
 };
 
 export const violationLine = ({ kind, subject, text }: Violation): string =>
@@ -150,8 +151,8 @@ export const violationWords: Readonly<Record<Violation['kind'], string>> = {
   overcounted: 'The broker counted more failed deliveries than the consumers could have caused.',
   unanswered: 'A request got no response although its connection stayed open.',
   leftover: 'The broker still counted messages in a queue after every message had been consumed.',
-  divergent: 'Two nodes reported different message counts for the same queue.',
-  nonsense: 'The broker violated the protocol.',
+  divergent: 'Two nodes reported different message counts for a queue, or different records at one stream offset.',
+  nonsense: 'The broker violated the protocol or returned an unexpected error.',
 };
 
 /** The first sentence of a report. */

@@ -77,7 +77,7 @@ const partitions: readonly Scenario[] = [
   }),
   partition(
     'partition-ring',
-    'the nodes form a ring in which each node can reach only its neighbors; with three nodes, only the next node',
+    'the nodes form a ring, and each node can reach only its two neighbors. A ring of three nodes carries traffic in one direction only',
     ring,
   ),
   partition('partition-bridge', 'two groups of nodes are connected only through one node', (stage) => {

@@ -290,7 +290,7 @@ class LocalTarget implements Target {
 
   async link(from: number, to: number, fault: LinkFault | null): Promise<void> {
     if (!this.#member(from).links.has(to))
-      throw new Error(`cannot inject a network fault: the test has no proxy from node ${from} to node ${to}`);
+      throw new Error(`cannot inject a network fault: the test cluster has no link from node ${from} to node ${to}`);
     await this.#links.set(linkName(from, to), fault, 'upstream');
   }
 

@@ -192,7 +192,7 @@ export class BackupService implements Backups {
     if (encoded === undefined)
       throw new BackupError(
         'invalid',
-        'the backup requested its snapshot of the cluster metadata from a node that does not have that snapshot. Start a new backup',
+        'cannot back up the cluster metadata: its snapshot was not found. Start a new backup',
       );
     return encoded;
   }

@@ -29,7 +29,7 @@ export class Pages {
     if (number !== (last?.number ?? -1) + 1)
       throw new BackupError(
         'invalid',
-        `the backup must download its data in order, but it requested part ${number} out of order. Start a new backup`,
+        `the backup failed, because part ${number} of its data was requested out of order. Start a new backup`,
       );
     const bytes = (last?.bytes ?? Promise.resolve()).then(() => this.#fill());
     this.#last = { number, bytes };

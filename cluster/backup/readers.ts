@@ -82,7 +82,7 @@ export class Readers {
     if (!(machine instanceof StreamMachine) || machine.stream(uid) === undefined)
       throw new BackupError(
         'invalid',
-        `the backup requested a stream that did not exist when the backup started (internal stream ID ${uid}, Raft group ${part.group}). Start a new backup`,
+        `cannot back up a stream that did not exist when the backup started (internal stream ID ${uid}, Raft group ${part.group}). Start a new backup`,
       );
     const reader = streams.readerOfCopy(machine, this.#messageReader(copy, machine));
     const work = background.begin();
@@ -123,7 +123,7 @@ export class Readers {
     if (copy === undefined || group === 0)
       throw new BackupError(
         'invalid',
-        `the backup requested the messages of Raft group ${group} from a node that took no snapshot of them. Start a new backup`,
+        `cannot back up the messages of Raft group ${group}: their snapshot was not found. Start a new backup`,
       );
     const reading = this.#readings.getOrInsertComputed(copy, () => {
       const machine = takenOf(copy).then(({ pieces }) => copies.spareOf(group, pieces));

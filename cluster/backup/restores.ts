@@ -127,7 +127,10 @@ export class RestoreService implements Restores {
 
   async #send(source: object, group: number, uid: number, step: RestoreStep) {
     if (parseRestoreStep(JSON.stringify(step)) === null)
-      throw new BackupError('invalid', 'the restore sent invalid state data for this queue or stream to the node');
+      throw new BackupError(
+        'invalid',
+        'cannot restore this queue or stream, because its metadata (such as consumer offsets) is invalid. Check the backup with "warren backup verify"',
+      );
     return this.#ask(group, (pipe, reply) => pipe.restoreStep(source, uid, step, reply));
   }
 

@@ -107,7 +107,7 @@ export function createReplicaEvents(
       sendAgain(group);
     },
     halted: (group, error) => {
-      events.log('error', 'this node has stopped its replica of a Raft group', {
+      events.log('error', 'this node has stopped its replica of a Raft group. Run "warren health" for advice', {
         group: group.id,
         error: error.message,
         stack: error.stack,

@@ -88,7 +88,7 @@ export class VersionRaiser {
       );
       this.#ask({ kind: 'setParameter', ...global, name: waitParameter, value: { since, of: waitKeyOf(metadata) } });
     } else if (now(wait.since) >= wait.until) {
-      report('info', 'the rollback period set by "warren upgrade hold" has expired', { version, hours });
+      report('info', 'the hold set by "warren upgrade hold" has expired', { version, hours });
       this.#ask({ kind: 'clearParameter', ...global, name: holdParameter });
     }
   }
@@ -102,7 +102,7 @@ export class VersionRaiser {
       this.#pausedUntil = now(0) + refusedPauseMilliseconds;
       report(
         'warn',
-        'the rollback period set by "warren upgrade hold" will not expire automatically. Warren must store the start time of the period in a global parameter, but the cluster has reached its limit of global parameters. Delete a global parameter, or end the period now with "warren upgrade finish"',
+        'the upgrade hold cannot expire as scheduled: its timer needs a global parameter, and the cluster has reached the limit of global parameters. Delete a global parameter, or end the hold now with "warren upgrade finish"',
         {},
       );
     });

@@ -28,7 +28,7 @@ export class LogError extends Error {
   readonly offset: number;
 
   constructor(code: LogErrorCode, detail: string, file = '', offset = -1) {
-    const place = file === '' ? '' : offset < 0 ? ` (${file})` : ` (${file} at byte ${offset})`;
+    const place = file === '' ? '' : offset < 0 ? ` (file: ${file})` : ` (file: ${file}, byte ${offset})`;
     super(`${detail}${place}`);
     this.name = 'LogError';
     this.code = code;

@@ -91,12 +91,12 @@ export class Reads {
         return done(
           new LogError(
             'missing',
-            `cannot read log entries of Raft group ${id} in full: this node has already removed parts of them to free disk space`,
+            `cannot read log entries of Raft group ${id}: this node has already compacted them to free disk space`,
           ),
           [],
         );
       if (group.epoch !== epoch && !isCurrent(group, entries))
-        return done(new LogError('missing', `log entries of Raft group ${id} were truncated while they were read`), []);
+        return done(new LogError('missing', `log entries of Raft group ${id} were discarded during a read`), []);
       done(null, entries);
     });
   }
@@ -167,7 +167,7 @@ export class Reads {
 /** Damage in a log that has ended meanwhile says nothing about the replica that has taken its place. */
 const errorFor = ({ group, hasEnded }: GroupLog, error: Error): Error =>
   hasEnded && isDamage(error)
-    ? new LogError('missing', `this node removed or reset its replica of Raft group ${group} while reading its log`)
+    ? new LogError('missing', `cannot read the log of Raft group ${group}: the local log was deleted or reset`)
     : error;
 
 /** True if none of these entries was replaced by a truncation. */

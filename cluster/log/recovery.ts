@@ -182,16 +182,17 @@ async function openManifest(disk: Disk, identity: Identity): Promise<FoundManife
   return { manifest: fresh, damaged: [] };
 }
 
-/** Without a manifest, it is unknown what this node has acknowledged. */
+/** Without a manifest, it is unknown what this node has acknowledged. A copy is safe only if it was made after the node's last write. */
 const remedy =
-  'Restore the whole data directory, but only from a copy that was made after this node last wrote to the directory. If you have no such copy, replace this node with a new one';
+  'Replace this node with a new one. Restoring the whole data directory is safe only if your copy includes every write that this node made';
 
 async function findManifest(disk: Disk): Promise<FoundManifest | null> {
   try {
     return await readManifest(disk);
   } catch (error) {
     if (!(error instanceof LogError) || error.code !== 'corrupt') throw error;
-    throw new LogError('corrupt', `${error.detail}, and there is no intact copy. ${remedy}`, error.file, error.offset);
+    // Neither of the two manifest files is usable.
+    throw new LogError('corrupt', `${error.detail}. ${remedy}`, error.file, error.offset);
   }
 }
 

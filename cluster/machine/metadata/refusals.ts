@@ -85,7 +85,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.tooFewUp]:
     'too few of the remaining nodes are up, so the cluster would lose its quorum. Nothing was changed. Bring the unavailable nodes back online, then try again',
   [MemberRefusal.shardDown]:
-    'a shard (Raft group) on this node has no quorum, so the shard cannot be moved to other nodes. Nothing was changed. Start the nodes that store the other replicas of the shard first',
+    'the node to be removed has a shard (Raft group) without a quorum. Nothing was changed. Start the nodes that are down, then try again',
   [MemberRefusal.oneAtATime]:
     'another node is leaving, and removing both would leave the Raft groups with fewer replicas: wait until the other node has left',
   [MemberRefusal.notLeaving]: 'the node is not being removed from the cluster',
@@ -104,8 +104,9 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [MemberRefusal.tooManyGroups]: 'the cluster has reached the maximum number of Raft groups',
   [MemberRefusal.noFirstProcess]:
     'each process of a node (node.processes) joins the cluster separately, after the first process. The first process of this node has not joined, is leaving or has left: check the node with "warren cluster status"',
+  // Each process needs its own node number, and the last numbers are reserved for new nodes.
   [MemberRefusal.tooManyProcesses]:
-    "each additional process of a node (node.processes) needs its own internal ID, and the cluster's remaining IDs are reserved for new nodes. The node's existing processes keep running",
+    "there are no internal IDs left for additional processes. The node's existing processes keep running. Lower node.processes to the number of running processes",
   [MemberRefusal.badReplication]:
     'replication must be 1, 3, 5 or 7: an even number of replicas survives no more failures than the next lower odd number',
   [MemberRefusal.tooFewNodes]:
@@ -120,7 +121,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.tooManyAccessKeys]: `the user has reached the limit of ${tenantLimits.accessKeys} access keys: delete some first`,
   [Refusal.accessKeyTaken]: 'another user has an access key with this id',
   [Refusal.noStreamGroup]:
-    'the cluster cannot store streams yet: try again when a majority of the nodes are up and have free disk space',
+    'the cluster is not ready to create stream queues or topics. Try again when a majority of the nodes are up and have free disk space',
   [Refusal.notFirst]: 'the first user of the cluster has already been created',
   [Refusal.busy]: 'too many topic changes are in progress: try again',
   [Refusal.topicExists]: 'a topic with this name already exists',
@@ -131,7 +132,7 @@ const sentences: Readonly<Record<MemberRefusal | Refusal, string>> = {
   [Refusal.settingsTooLarge]: `the settings of a topic are limited to ${topicBounds.settingsBytes} bytes in total: remove some`,
   [Refusal.argumentsTooLarge]: `each new partition stores its own copy of the queue arguments, and the copies would exceed ${topicBounds.argumentsBytes} bytes in total. Use fewer arguments or partitions`,
   [Refusal.otherSettings]:
-    'an existing stream would become a partition of the topic, but the stream and the topic have different settings. Give both the same settings first',
+    'cannot add an existing stream to the topic as a partition, because their settings differ. Give the stream the same settings as the topic first',
   [Refusal.topicHasRecord]:
     'the request was not applied, because a cluster upgrade finished at the same time: try again',
   [Refusal.settingsChanged]: 'other clients are changing the same setting: try again',
