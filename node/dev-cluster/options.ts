@@ -24,6 +24,7 @@ export const httpPortOffset = 10_000;
 export const peerPortOffset = 20_000;
 const portMax = 65535 - peerPortOffset - (nodesMax - 1);
 
+// The "adjacent ports" count up from node to node, except that the TLS ports of AMQP, HTTP and Prometheus count down.
 export const launchHelp = `usage: warren start [--nodes 1|3|5] [--data DIR | --ephemeral] [--port PORT] [--json]
        npm start -- [FLAGS]
 
@@ -41,7 +42,6 @@ Runs a complete cluster on this machine until you press Ctrl-C. Nodes that crash
                    STOMP           61613        PORT+13000
                    Redis           6379         PORT+7000
                  The second node adds 1 to each of these ports, the third node adds 2, and so on.
-                 If you raise PORT by 100, any default port that is not listed here also rises by 100.
                  --port 0 picks free ports, and prefers the ports last used with this data directory.
   --json         prints the addresses as one line of JSON when the cluster is ready; other output goes to standard error
 
@@ -49,8 +49,8 @@ In a terminal, press k to kill the node that leads the most Raft groups (kill -9
 off from the other nodes, r to reconnect it, and q to quit.
 
 Use WARREN_* environment variables for other node settings; "warren node --help all" lists them. If you set a port this
-way, the first node uses that port, and each further node adds 1 (or subtracts 1 for the TLS ports of AMQP, HTTP and
-Prometheus). The nodes log only warnings and errors; set WARREN_LOG_LEVEL=info to see more.`;
+way, the first node uses that port, and the other nodes use adjacent ports.
+The nodes log only warnings and errors; set WARREN_LOG_LEVEL=info to see more.`;
 
 export function parseLaunchFlags(flags: readonly string[]): LaunchOptionsResult {
   const fail = (error: string): LaunchOptionsResult => ({ ok: false, error });

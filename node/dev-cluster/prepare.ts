@@ -84,8 +84,8 @@ function recordNewPort(
     const way =
       former === null
         ? 'Use the same --port as when the nodes last ran'
-        : `Stop any program that now uses the old ports, then start again with --port ${former}`;
-    return `--port 0 cannot pick new ports for the nodes in ${dataFolder}. The nodes have run with node.processes above 1, and their extra processes still look for the cluster at the old ports. ${way}`;
+        : `Stop any program that now uses the old ports, then start again with --port ${former} (the old AMQP port)`;
+    return `--port 0 cannot pick new ports for the nodes in ${dataFolder}: nodes that have run with node.processes above 1 must keep their old ports. ${way}`;
   }
   try {
     replaceFile(dataFolder, portFile, `${port}\n`);

@@ -97,7 +97,7 @@ const needed: Readonly<Record<Place, string>> = {
 
 function describeFound(text: string, at: number, place: Place): string {
   const character = text[at];
-  if (character === undefined) return 'no more text: the input ends before a list or object is closed';
+  if (character === undefined) return 'an unexpected end of input: a list or object is not closed';
   const word = /^[\p{L}\p{N}_.+-]+/u.exec(text.slice(at, at + 40))?.[0] ?? [...text.slice(at, at + 2)][0]!;
   const found = `'${word === '"' ? word : JSON.stringify(word).slice(1, -1)}'`;
   if (/^(?:\/[/*]|#)/.test(text.slice(at, at + 2))) return 'a comment, which JSON does not allow';

@@ -255,7 +255,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       read();
     } catch (error) {
       if (!(error instanceof Malformed)) throw error;
-      this.#end(`malformed request: ${error.message}`);
+      this.#end(`invalid request: ${error.message}`);
     }
   }
 

@@ -195,7 +195,7 @@ function problemOfSteps(calls: readonly Call[]): string | null {
       return 'stream commands and list commands cannot be in the same transaction';
     const emptied = empties.find((key) => read.has(key));
     if (emptied !== undefined)
-      return `the transaction reads and then empties '${emptied}'. Entries that are added between the two steps could be deleted before they are read: trim the stream with MINID instead`;
+      return `reading and then emptying stream '${emptied}' could delete entries before they are read, because other clients can add entries between the two commands. Trim the stream with MINID instead`;
     for (const key of reads) read.add(key);
   }
   return null;

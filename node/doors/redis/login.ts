@@ -151,7 +151,7 @@ export class Login implements ClientLogin {
     if (hidden !== null)
       return new BrokerError(
         'precondition-failed',
-        `cannot open database ${database}: its keys are stored in vhost '${home}', for example in queue '${hidden}'. A vhost named '${vhost}' now replaces this database, which would hide those keys. Either delete vhost '${vhost}' to keep using the keys, or delete the keys from vhost '${home}' to use vhost '${vhost}'`,
+        `cannot open database ${database}: this number refers both to existing keys in vhost '${home}' (such as queue '${hidden}') and to the vhost named '${vhost}'. Delete either those keys or vhost '${vhost}'`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

@@ -73,7 +73,10 @@ function operationOf({ method, path, description, access: { who } }: DescribedRo
   const words = path.replace(/^\/(api\/)?/, '').split('/');
   const needs = who === 'user' ? 'permissions in the virtual host' : `the tag \`${who}\``;
   const others = description.otherForms?.parameters.map((name) => `\`?${name}\``).join(', ');
-  const also = others === undefined ? '' : ` You can change the format of the response with ${others} in the query.`;
+  const also =
+    others === undefined
+      ? ''
+      : ` For query parameters that change the response format (${others}), see the HTTP API reference in the Warren manual.`;
   return {
     summary: withoutLinks(description.about),
     ...(who === 'anybody' ? { security: [] } : { description: `Requires ${needs}.${also}` }),

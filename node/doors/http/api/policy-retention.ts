@@ -71,7 +71,7 @@ export async function fallbackProblem(
         ? `First set the retention that you want on topic '${name}' in vhost '${vhost}' (warren topics change)`
         : `First create a separate policy for the stream in vhost '${vhost}' (warren policies set)`;
     const ofTopic = topic.isPartitioned ? ` (a partition of topic '${name}')` : '';
-    return `policy '${before.name}' would no longer set the retention of stream '${stream.name}'${ofTopic}. The stream would fall back to the limit that it has without a policy, ${limit}, which is lower, so records could be deleted. ${advice}`;
+    return `with the requested change, policy '${before.name}' would no longer set the retention of stream '${stream.name}'${ofTopic}. The stream would fall back to the lower limit ${limit}, so records could be deleted. ${advice}`;
   }
   return null;
 }

@@ -24,5 +24,5 @@ export function ambiguityProblem(policy: Policy): string | null {
   const { applyTo, definition } = policy;
   const [difference, key] = [differenceFromRabbitMq(policy), removingKey(definition)];
   if (key === undefined || difference === null || (applyTo !== 'all' && applyTo !== 'queues')) return null;
-  return `the policy must be limited to one queue type: set apply-to to 'classic_queues' (which includes queues without x-queue-type) or 'quorum_queues'. Otherwise Warren would apply the policy to every queue type, and '${key}' would remove messages that RabbitMQ keeps. ${difference}`;
+  return `${difference}. Warren would apply the policy to those queues, so '${key}' would remove messages from them. Set apply-to to the one queue type that you intend: 'classic_queues' (includes queues without x-queue-type) or 'quorum_queues'`;
 }

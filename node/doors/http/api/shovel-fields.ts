@@ -155,7 +155,7 @@ function amqp10DestinationProblem(definition: ShovelDefinition): string | null {
   );
   if (field !== undefined) return `${field} cannot be used with AMQP 1.0: remove it, or use dest-protocol amqp091`;
   return definition['dest-unroutable'] === 'drop'
-    ? 'dest-unroutable cannot be drop with AMQP 1.0: remove this field. An AMQP 1.0 destination does not say why it releases (returns) a message, so the shovel cannot tell which messages are unroutable'
+    ? "dest-unroutable cannot be 'drop', because an AMQP 1.0 destination does not report which messages are unroutable: remove this field"
     : null;
 }
 
@@ -199,14 +199,14 @@ export function ownLoopProblem(definition: ShovelDefinition, isOwnBroker: OwnBro
     if ('src-address' in definition && 'src-exchange' in local)
       return undetectableLoop('src', 'an exchange or topic address');
     if ('dest-address' in definition && 'dest-exchange' in local && !('dest-exchange-key' in local))
-      return undetectableLoop('dest', 'an exchange address that has no routing key');
+      return undetectableLoop('dest', 'an exchange address without a routing key');
   }
   const problem = loopProblem(local);
   return 'dest-address' in definition ? problem && `dest-address ${loopAdvice}` : problem;
 }
 
 const undetectableLoop = (side: 'src' | 'dest', what: string): string =>
-  `${side}-address cannot be ${what} when the source and the destination are both in this cluster. If the messages came back to the source, Warren could not detect a loop through this kind of AMQP 1.0 address. Set ${side}-protocol to amqp091, and use ${side}-exchange instead`;
+  `${side}-address is ${what}. A shovel with both ends in this cluster cannot use such an address, because Warren could not detect a loop. Set ${side}-protocol to amqp091, and use ${side}-exchange instead`;
 
 const loopAdvice =
   'leads back to the source, so messages would loop forever: choose another destination, or set src-delete-after';

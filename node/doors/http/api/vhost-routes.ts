@@ -86,7 +86,7 @@ function refuseHidingDatabase(metadata: Pick<MetadataView, 'queues'>, name: stri
   const queue = /^[1-9]\d?$/.test(name) ? queueOfDatabase(metadata.queues(), null, Number(name)) : null;
   if (queue !== null)
     throw badRequest(
-      `vhost '${name}' was not created: Redis clients that select database ${name} would be switched to a vhost with this name. They would no longer see the keys that the database has now, such as the key stored as queue '${queue}'. Choose another name, or first delete the queues in Redis database ${name}`,
+      `vhost '${name}' was not created: a vhost with this name would replace Redis database ${name} and hide its existing keys. Choose another name, or first delete the queues that hold those keys, such as queue '${queue}'`,
     );
 }
 

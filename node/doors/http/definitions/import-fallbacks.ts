@@ -77,7 +77,7 @@ async function leftOutProblems(
     const isStream = (stream: string) => topics.retention(uidOf(vhost, stream)) !== undefined;
     const exists = topics.find(vhost, name) !== undefined || [name, partitionName(name, '0')].some(isStream);
     if (!changed.has(keyOf(vhost, name)) && !(exempts && exists && vhosts.has(vhost))) return [];
-    return `${what}: the setting ${setting} of '${name}' cannot be imported, and Warren does not skip it, because records could be deleted without it. Check that the value is valid, and that '${name}' names a topic rather than one of a topic's partitions. If you accept the risk of losing records, you can instead remove the setting from the file`;
+    return `${what}: the setting ${setting} of '${name}' cannot be imported, and skipping it could delete records. Check that the value is valid and that '${name}' is a topic, not a partition`;
   };
   return flatMapInTurns(incomplete, problemOf, turns);
 }

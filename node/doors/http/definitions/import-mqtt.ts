@@ -63,15 +63,15 @@ export class MqttPlan {
     const warnings: string[] = [];
     if (this.#sparkplug.length > 0)
       warnings.push(
-        `in Warren, Sparkplug routing keys have a slash in the version number, as in 'spBv1/0.GROUP.NDATA.NODE'. The Sparkplug bindings of amq.topic in the file would not match such keys, so the import also added a copy of each binding with the slash. These binding keys were copied: ${named(this.#sparkplug)}`,
+        `a dot in an MQTT topic becomes a slash in Warren's routing key, so Sparkplug's 'spBv1.0' becomes 'spBv1/0'. The import therefore added a copy with the slash for each of these amq.topic bindings: ${named(this.#sparkplug)}`,
       );
     const bindings =
       this.#ambiguous.length > 0
-        ? `. Binding keys of amq.topic need the same '/' in place of these dots, so check the following keys: ${named(this.#ambiguous)}`
+        ? `. These amq.topic bindings may also need an update: ${named(this.#ambiguous)}`
         : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
-        `if your MQTT topics contain dots, their routing keys are different in Warren. Warren swaps dots and slashes, so the topic 'devices/10.0.0.1' has the routing key 'devices.10/0/0/1'. In topic permissions, write each dot of an MQTT topic as '[./]', which matches a dot or a slash. AMQP publishers must write each of these dots as '/' in their routing keys${bindings}`,
+        `Warren swaps dots and slashes to turn an MQTT topic into a routing key, so 'devices/10.0.0.1' becomes 'devices.10/0/0/1'. If your MQTT topics contain dots, update your AMQP routing keys and topic permissions (see the RabbitMQ migration page of the Warren manual)${bindings}`,
       );
     return warnings;
   }

@@ -182,7 +182,7 @@ export function orderProblems(metadata: MetadataView, plan: Planned, turns: Turn
     if (!vhosts.has(vhost) || own === undefined) return [];
     const hadTerms = hasTerms(own) || hasTerms(metadata.topics.inPartitions(vhost, wanted.source));
     if (!hadTerms && !isOfKafka && !configured.has(keyOf(vhost, wanted.source))) return [];
-    return `${what}: one import cannot both change policies and add the existing stream '${wanted.destination.name}' to topic '${wanted.source}', because the stream could briefly get a lower retention limit and lose records. Move the policies to a separate file. Import that file first if the policies set a longer retention than the topic does, and last otherwise`;
+    return `${what}: one import cannot both change policies and make the existing stream '${wanted.destination.name}' a partition of topic '${wanted.source}', because records could be lost. Import the policies separately. Import them first if their retention is longer than the topic's, otherwise last`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
 }
@@ -200,10 +200,10 @@ export function partialPolicyProblems(
     const [topic] = metadata.topics.all(vhost);
     if (topic === undefined) return [];
     if (skipped.has(vhost))
-      return `${skipped.get(vhost)} would be skipped because Warren does not support it, but other policies in the file change the retention of streams in vhost '${vhost}'. Without the skipped policy, a stream could get a shorter retention from another policy and lose records. Correct or remove the skipped policy`;
+      return `${skipped.get(vhost)} is not supported, and importing only the other policies could delete stream records in vhost '${vhost}'. Correct the policy, or remove it from the file if no stream relies on it for retention`;
     const policies = plan.changes.flatMap((change) => (policyVhostOf(change) === vhost ? change.command : []));
     return Buffer.byteLength(JSON.stringify(policies)) > policiesBytesMax
-      ? `the policies of vhost '${vhost}' exceed 256 KiB, so they cannot be changed atomically. Partway through the import, a stream could get a lower retention limit and lose records. Split the policies into smaller files, and import the policies with the longest retention first`
+      ? `the policies of vhost '${vhost}' exceed 256 KiB, so they cannot be changed atomically. Split them into smaller files. To avoid losing stream records, import the policies with the longest retention first`
       : [];
   });
 }

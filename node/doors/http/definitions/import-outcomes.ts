@@ -96,10 +96,10 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       const setting = stricterSetting(after, before, meant);
       if (setting === undefined) continue;
       const advice = isForeign
-        ? `The stream would get this limit because it is a partition of topic '${name}' in the cluster, although not in the file. Unbind the stream from the topic first`
-        : `This limit comes from a policy, topic setting or topic default that is already in the cluster and that the file does not replace. Either set ${setting} for topic '${name}' in the file, or first raise the limit in the cluster`;
+        ? `The limit applies because the stream is currently a partition of topic '${name}'. Unbind the stream from the topic first`
+        : `The limit comes from an existing policy, topic setting or default, not from the file. Raise that limit first, or set ${setting} for topic '${name}' in the file`;
       problems.push(
-        `${what}: the import would lower the retention of stream '${stream.name}' in vhost '${vhost}' to ${setting}=${settingsOf(after)[setting]}, which is less than the file specifies, so records could be deleted. ${advice}`,
+        `${what}: the import would lower the retention of stream '${stream.name}' in vhost '${vhost}' to ${setting}=${settingsOf(after)[setting]}, so records could be deleted. ${advice}`,
       );
       break;
     }
@@ -115,7 +115,7 @@ export function displacedProblems({ settings, partitions }: Planned): string[] {
       limited.add(keyOf(vhost, wanted.name));
   return partitions.displaced.flatMap(({ item: { vhost, what, wanted }, number }) =>
     limited.has(keyOf(vhost, wanted.source))
-      ? `${what}: this binding cannot make stream '${wanted.destination.name}' partition ${number} of topic '${wanted.source}', because an existing binding already uses that partition number or that stream. Outside the topic, the stream would not get the retention that the file specifies. Remove the existing binding first, or remove this binding from the file`
+      ? `${what}: stream '${wanted.destination.name}' cannot be bound as partition ${number} of topic '${wanted.source}', because an existing binding already uses that stream or partition number. Remove the existing binding first, or remove this binding from the file`
       : [],
   );
 }
@@ -127,7 +127,7 @@ export function markProblems(metadata: MetadataView, plan: PlannedStreams, turns
     const isOfKafka = plan.partitions.joiningByTopic.get(keyOf(vhost, name))?.[0]?.isOfKafka;
     if (isOfKafka !== !isMarked || plan.isOfOnePiece(vhost, 'exchange', name)) return [];
     if (metadata.topics.inPartitions(vhost, name) !== undefined) return [];
-    return `${what}: topic '${name}' would use the existing exchange '${name}', whose ${ofKafkaArgument} argument differs from the one in the file. This argument decides whether the topic has Kafka's default retention, so the topic would not get the retention that the file specifies: delete the exchange first`;
+    return `${what}: exchange '${name}' already exists with a different ${ofKafkaArgument} argument. Topic '${name}' uses this exchange and would get the wrong default retention: delete the exchange first`;
   };
   return flatMapInTurns(plan.exchanges, problemOf, turns);
 }

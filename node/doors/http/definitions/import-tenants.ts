@@ -172,7 +172,7 @@ export class TenantPlan {
     const applyTo = targetAsInRabbitMq(policy);
     if (applyTo === null)
       throw new Unsupported(
-        `${difference}, but Warren would apply it to those queues. The policy is therefore unsupported, unless you split it into policies that each have a single kind of object in apply-to, such as 'exchanges' or 'classic_queues'`,
+        `${difference}, but Warren would apply it to those queues. Replace it with one policy for each other apply-to value that you need, such as 'exchanges'`,
       );
     this.warnings.push(
       `${difference}. Its apply-to was changed to ${applyTo}, so that Warren applies the policy only where RabbitMQ does`,

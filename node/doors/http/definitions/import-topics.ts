@@ -202,7 +202,7 @@ export class TopicPlan {
     const found = topics.find(vhost, name);
     // Without records a name has one set of settings, and the topic in partitions owns it.
     if (owner === 'plain' && !topics.hasRecords && (found?.isPartitioned || file.hidesStream(vhost, name)))
-      return `this item has settings for stream '${name}', but a partitioned topic has the same name. While the cluster is being upgraded, Warren can store settings for only one of the two, the topic. Import the item again after "warren upgrade finish"`;
+      return `the settings of stream '${name}' cannot be imported during an upgrade, because a partitioned topic has the same name. Import them again after "warren upgrade finish"`;
     const uid = this.#metadata.queue(vhost, name)?.uid ?? 0;
     const isThere = {
       partitions: topics.inPartitions(vhost, name) !== undefined || file.makesPartitions(vhost, name),

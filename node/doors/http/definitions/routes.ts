@@ -14,7 +14,7 @@ const exportQuery = {
   ...secretsQuery,
   whole: f.about(
     f.queryFlag,
-    'If true, also exports non-durable exchanges. In addition, the `x-expires` of each MQTT session queue is the session expiry that applies now, which the client may have changed since the queue was declared.',
+    'If true, the export includes non-durable exchanges, and each MQTT session queue has its current session expiry in `x-expires` instead of the declared value.',
   ),
 };
 

@@ -36,7 +36,7 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
           series: f.optional(
             f.about(
               f.shortText,
-              'A name that several batches share. Number the messages consecutively across these batches (see `first`). Warren treats a message as a duplicate if it has already stored one with the same series name and sequence number, even from another batch.',
+              'A name shared by several restore requests, so that Warren detects duplicates across them. A message is a duplicate if its series and sequence number match a stored message. In each request, set `first` to continue the numbering of the previous request.',
             ),
           ),
           first: f.optional(f.about(f.digits(15), 'The sequence number of the first message.'), 0),

@@ -102,8 +102,9 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
   },
   'rate-limit': {
     errorCode: ErrorCode.requestTimedOut,
+    // Such a batch is normally delayed. It is rejected only if too many delayed batches from disconnected producers are already waiting.
     errorMessage:
-      'the batch was not stored, because the user or virtual host is over its rate limit: produce more slowly. Warren normally delays such a batch, but too many delayed batches from disconnected producers are already waiting',
+      'the batch was not stored, because the user or virtual host is over its rate limit: produce more slowly',
   },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,

@@ -94,7 +94,7 @@ export class MessageReader {
     this.#items += count;
     if (this.#items > this.#itemsMax)
       throw new Malformed(
-        `the request has more than ${this.#itemsMax} array entries (a string over ${usualTextBytesMax} bytes counts as ${itemsPerLongText} entries): send smaller requests, or raise kafka.request.items.max`,
+        `the request has more than ${this.#itemsMax} array entries: send smaller requests, or raise kafka.request.items.max`,
       );
   }
 

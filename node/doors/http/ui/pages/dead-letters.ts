@@ -45,7 +45,7 @@ export function DeadLettersPage() {
         exchange,
         routing_key: key,
       }: DeadLetters) => html`<a href=${linkTo('queues', vhost, from)}>${visibleName(from)}</a>
-        <small>${exchange === '' ? 'originally published directly to this source queue' : `published to exchange ${exchange}; sample routing key: ${key || '(none)'}`}</small>`,
+        <small>${exchange === '' ? 'messages were published via the default exchange' : `messages were published to exchange ${exchange}; sample routing key: ${key || '(none)'}`}</small>`,
     },
     { title: 'Reason', kind: 'w2', cell: ({ reason }: DeadLetters) => reasons[reason] ?? reason },
     { title: 'Messages', kind: 'n', cell: countOf },
