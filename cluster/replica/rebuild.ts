@@ -146,7 +146,7 @@ export class Rebuilds {
     const { groups, reaches } = this.#context;
     // Entries that only the leader and this replica have would be on one disk alone until they are sent again.
     const away = others.find((other) => !reaches(other));
-    if (away !== undefined) return `node ${away}, which also has a replica of group ${id}, cannot be reached`;
+    if (away !== undefined) return `node ${away}, which has another replica of Raft group ${id}, cannot be reached`;
     const isUnknown = groups.get(id)!.acknowledgedTo === unknownIndex;
     const silent = isUnknown ? others.find((other) => this.#termOf(other, id) === null) : undefined;
     return silent === undefined ? null : `node ${silent} has not yet reported the current term of group ${id}`;

@@ -63,7 +63,10 @@ export async function runNode(flags: readonly string[], loadParts: () => Promise
   const busy = await findBusyAddress(config);
   if (busy !== null) {
     const { key, rival, process } = busy;
-    const whose = process === undefined ? '' : ` (the configured port plus an offset for process ${process}, set by process.port.step)`;
+    const whose =
+      process === undefined
+        ? ''
+        : ` (the configured port plus an offset for process ${process}, set by process.port.step)`;
     const what = `${key} = ${busy.port}${whose}: cannot listen on ${busy.host} port ${busy.port} (${busy.code})`;
     const user = rival === null ? 'another program' : `another program, or ${rival} of this node,`;
     if (busy.code === 'EADDRINUSE')

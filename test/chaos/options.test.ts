@@ -73,7 +73,7 @@ test.each([
   [['--seed=1.5'], /--seed = "1.5"/],
   [['--nodes', '2'], /--nodes = "2": must be one of 1, 3, 5/],
   [['--rate', 'fast'], /--rate = "fast".*or full/],
-  [['--features', 'dedup'], /allows duplicates and only counts them/],
+  [['--features', 'dedup'], /cannot test deduplication/],
   [['--features', 'magic'], /no such feature; the valid features are dlx, ttl, delay, priorities, streams/],
   [['--target', 'http://h'], /--target = "http:\/\/h": must be local, compose, or AMQP URLs/],
   [['--toxiproxy', 'any'], /--toxiproxy = "any"/],

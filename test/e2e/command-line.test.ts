@@ -338,7 +338,7 @@ describe('errors name the way out', () => {
     ['queues --limit many', 2, /--limit "many": must be a whole number/],
     ['get a b', 2, /unexpected argument "b"/],
     ['status --http nothing', 2, /--http "nothing": must be HOST:PORT/],
-    ['status --http 127.0.0.1:1', 3, /no response from 127\.0\.0\.1:1: .*ECONNREFUSED/],
+    ['status --http 127.0.0.1:1', 3, /request to 127\.0\.0\.1:1 failed: .*ECONNREFUSED/],
     ['status --password wrong', 1, /rejected the login of user 'guest'/],
     ['status --user nobody', 2, /user 'nobody' needs a password: use --password-file FILE/],
   ])('%s', async (line, code, text) => {

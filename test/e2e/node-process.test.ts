@@ -169,14 +169,14 @@ describe('warren node', () => {
       const refused = warren(nodeFlags(), 'ignore', asNobody);
       expect(await refused.end).toBe(1);
       expect(refused.errors).toContain(
-        `user nobody and has no permission to read and write ${folder}, which belongs to root`,
+        `user nobody, and the operating system does not let it read and write ${folder} (owner root`,
       );
       expect(refused.errors).toContain(`chown -R ${nobody}:${nobody} ${folder}\n`);
       // The folder is right, and a file within it is not: as after a single start as root.
       chownSync(folder, nobody, nobody);
       const single = warren(nodeFlags(), 'ignore', asNobody);
       expect(await single.end).toBe(1);
-      expect(single.errors).toMatch(/n1\/(identity|incarnation-\d+|store), which belongs to root/);
+      expect(single.errors).toMatch(/n1\/(identity|incarnation-\d+|store) \(owner root/);
       expect(files()).toEqual(before);
 
       for (const path of files()) chownSync(join(root, path), nobody, nobody);

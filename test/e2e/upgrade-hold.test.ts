@@ -216,7 +216,7 @@ describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release',
 
     expect(await stateOf(first)).toMatchObject({ state: 'none', hold: null });
     expect(await warren(first, 'upgrade hold --hours 2')).toContain(
-      'a hold keeps a rollback possible after the next upgrade',
+      'is in effect, so you can roll back after the next upgrade',
     );
     await replace(first);
     for (const node of [first, second])

@@ -87,7 +87,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await fill('work', {}, []);
     await fill('wait', {}, numbers(3));
     const out = context.expect.stringMatching(
-      /'wait'.*dead letters\. They can be routed to queue 'work'.*max-length is 1 on Warren/,
+      /'wait'.*dead letters, because their route includes queue 'work'.*max-length is 1 on Warren/,
     );
     context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
     context.expect(await countThere('wait')).toBe(3);

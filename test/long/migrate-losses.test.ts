@@ -245,7 +245,9 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect(out).toContain("not migrated: stream 'log' in 'streams': 3 records");
       context
         .expect(out)
-        .toContain("not migrated: policies, vhost 'streams', name 'short': differs on Warren in definition");
+        .toContain(
+          "not migrated: the 'policies' entry with vhost 'streams', name 'short' has a different value for definition on Warren",
+        );
     }
   });
 
@@ -516,7 +518,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await until(() => command.out().includes('2 messages moved'));
     channel.ackAll();
     const out = context.expect.stringContaining(
-      "not migrated: policies, vhost 'undone', name 'short': missing on Warren",
+      "not migrated: the 'policies' entry with vhost 'undone', name 'short' is missing on Warren",
     );
     context.expect(await command.ended).toMatchObject({ code: 1, out });
     context.expect((await askApi(http, 'GET', 'policies/undone/short')).status).toBe(404);
@@ -558,7 +560,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await connection.close();
     await until(async () => Object((await askApi(http, 'GET', 'overview')).value.queue_totals).messages_delayed === 1);
     const command = startMigrate(http, cluster().nodes[0]!.http, ['--vhost', 'delayed', ...shortTimeout]);
-    const out = context.expect.stringContaining("not migrated: any delayed messages in exchange 'later' in 'delayed'");
+    const out = context.expect.stringContaining("not migrated: delayed messages in exchange 'later' in 'delayed'");
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
@@ -574,7 +576,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     await context.expect
       .poll(command.errors)
       .toMatch(/'spread' in 'warned' routes most keys to different queues in Warren/);
-    await context.expect.poll(command.errors).toMatch(/'warned': differs on Warren in default_queue_type/);
+    await context.expect.poll(command.errors).toMatch(/'warned' has a different value for default_queue_type/);
   });
 
   // Every migration compares all users, so no other runs beside this one.

@@ -383,7 +383,7 @@ test('exchanges that are not durable come along, and with them their delayed mes
   await succeed(restored, `restore ${folder}`);
   await expect.poll(async () => `${await drain(restored.amqp, 'due')}`).toBe('8000');
   const migrated = await start({ nodes: 1 });
-  const named = { code: 1, out: expect.stringMatching(/not migrated: any delayed messages in exchange 'later' /) };
+  const named = { code: 1, out: expect.stringMatching(/not migrated: delayed messages in exchange 'later' /) };
   expect(await startMigrate(old.http, migrated.http, ['--once', '--timeout', '2'], 1).ended).toMatchObject(named);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
@@ -497,7 +497,7 @@ test('a backup names the queues that are younger than the only copy of their sha
   await old.rescue(stale, latest);
   const [folder, fresh] = [newFolder(), await start({ nodes: 1 })];
   const { errors } = await warren(latest, `backup ${folder} --survivors ${stale.http}`);
-  expect(errors).toContain('had not yet learned that the queue exists');
+  expect(errors).toContain('did not have the queue yet');
   await succeed(fresh, `restore ${folder}`);
   for (const name of names)
     expect(`${await drain(fresh.amqp, name)}`).toBe(errors.includes(`queue '${name}'`) ? '' : name);

@@ -734,11 +734,11 @@ test('--max-age shortens no limit, and a single partition follows that of its to
   await succeed(old, `backup ${folder}`);
   await sleep(3_000);
   const { errors } = await warren(fresh, `restore ${folder} --max-age 1h`);
-  expect(errors.match(/topic '\w+' will remove records/g)).toEqual(["topic 'mixed' will remove records"]);
+  expect(errors.match(/topic '\w+' will lose records/g)).toEqual(["topic 'mixed' will lose records"]);
   await askApi(fresh.http, 'DELETE', 'queues/%2F/parts-1');
   expect(await warren(fresh, `restore ${folder} --queue parts-1`)).toMatchObject({
     code: 0,
-    errors: expect.not.stringContaining('will remove'),
+    errors: expect.not.stringContaining('will lose'),
   });
   const { queues } = (await askApi(fresh.http, 'GET', 'definitions')).value;
   const ages = Object(queues).map(({ name, arguments: table }: { name: string; arguments: Record<string, string> }) => [

@@ -91,7 +91,7 @@ async function targetOf(call: Call, properties: Record<string, unknown>): Promis
   };
   const nowhere = (routingKey: string) => {
     if (isPartitioned)
-      return `partition ${routingKey} of topic '${name}' cannot receive records, because the stream that stores the partition is not bound to the topic's exchange. Use "warren bindings add" to bind that stream to exchange '${name}'`;
+      return `${routingKey === '' ? 'a partition' : `partition ${routingKey}`} of topic '${name}' cannot receive records, because the stream that stores the partition is not bound to the topic's exchange. Use "warren bindings add" to bind that stream to exchange '${name}'`;
     return exchange === ''
       ? `queue '${name}' does not exist`
       : `exchange '${exchange}' has no binding that matches routing key '${name}'`;

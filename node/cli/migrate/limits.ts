@@ -55,7 +55,7 @@ export function createLimitCheck(
       }
       const difference = await compareReached(there, reached, routes, owns);
       if (difference !== null)
-        return `Warren could drop this queue's dead letters. They can be routed to ${difference}`;
+        return `Warren could drop this queue's dead letters, because their route includes ${difference}`;
       for (const queue of reached.queues) if (hasExpiry(queue)) await target.keepAlive(queue);
       for (const { name } of canExpire ? reached.queues : []) {
         const own = owns.queues.get(name);

@@ -255,8 +255,8 @@ export class QueueMoves {
     const { user } = this.#options.address;
     if (error instanceof SourceRefusal && [403, 530].includes(error.replyCode) && !message.includes('connection limit'))
       return (
-        `${message}. Grant read permission on the source broker. The following example also removes the user's configure and write permissions in the vhost: ` +
-        `rabbitmqctl set_permissions -p ${queue.vhost} ${user} '' '' '.*'`
+        `${message}. To give the user access to the vhost, run this on the source broker: ` +
+        `rabbitmqctl set_permissions -p ${queue.vhost} ${user} '.*' '.*' '.*'`
       );
     return `${message || code}${code === undefined ? '' : '. Use --from-amqp to specify another AMQP address'}`;
   }

@@ -251,7 +251,7 @@ describe('a node without its data', () => {
     expect(await founders.clock.runUntil(() => row.outcome !== null, 5_000)).toBe(true);
     expect(row.outcome).toBeInstanceOf(FormationError);
     expect((row.outcome as Error).message).toMatch(
-      /node n1 appears to have lost its data: its data directory is empty\. Node n3 is already in a cluster/,
+      /node n1 appears to have lost its data: its data directory is empty, but its cluster is already running on node n3/,
     );
     expect(row.prepared).toBeNull();
     expect(founders.refusals).toContain('n3: node n1 has an empty data directory');

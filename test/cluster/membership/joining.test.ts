@@ -292,13 +292,13 @@ describe('A node that joins', () => {
 
     const asked = cluster.ask('n1/2', { ...process, uuid: 'of an empty folder' });
     await cluster.run(1_000);
-    expect(asked.joining.waitingFor()).toContain("'n1/2' (an additional process of this node) is still running");
+    expect(asked.joining.waitingFor()).toContain("'n1/2' (one of the joining node's processes) is still running");
     const stateOf = (node: number) => cluster.bench.machine.member(node)?.state;
     expect(stateOf(4)).toBe('member');
 
     cluster.down.add(4);
     await cluster.run(1_000);
-    expect(asked.joining.waitingFor()).toContain("'n1/2' (an additional process of this node) has lost its data");
+    expect(asked.joining.waitingFor()).toContain("'n1/2' (one of the joining node's processes) has lost its data");
     expect([stateOf(4), asked.outcome]).toEqual(['leaving', null]);
 
     cluster.bench.run({ kind: 'memberGone', node: 4 });

@@ -31,7 +31,7 @@ it.each([
   [['permissions', 'set', 'anna', '', '', '.*']],
 ])('takes empty text that is no name: %j', async (line) => {
   const { errors } = await runLine(line, nowhere);
-  expect(errors).toContain('no response from 127.0.0.1:1');
+  expect(errors).toContain('request to 127.0.0.1:1 failed');
 });
 
 it.each([
@@ -41,7 +41,7 @@ it.each([
   'streams declare events --max-age 7d --max-bytes 1GB',
   'limits set max-bytes-per-second 10MB --user anna',
 ])('takes what people type: %s', async (line) => {
-  expect((await runLine(line, nowhere)).errors).toContain('no response from 127.0.0.1:1');
+  expect((await runLine(line, nowhere)).errors).toContain('request to 127.0.0.1:1 failed');
 });
 
 it.each([

@@ -58,7 +58,7 @@ it.each([
   [{ 'node.processes': '2', 'cluster.secret': '' }, 'cluster.secret = "" (flag --cluster.secret): must be 16 or more'],
   [
     { 'node.processes': '2', 'http.port': '25673' },
-    'peer.port = "0" (default): must be different from http.port: process 2 of this node would use port 25673',
+    `peer.port = "0" (default): must be different from http.port in each of this node's processes (node.processes). Each additional process adds process.port.step to peer.port, so process 2 would use port 25673`,
   ],
   [
     { 'node.processes': '3', 'peer.port': '65534' },

@@ -68,7 +68,7 @@ loopback.users = "" # nobody
     const { settings, told } = good({ file: 'default.password = a # b' });
     expect(settings['default.password']).toBe('a # b');
     expect(told).toBe(
-      'default.password (node.conf line 1): the # and the text after it are treated as part of the secret. Put comments on a separate line',
+      'default.password (node.conf line 1): Warren treats the # and the text after it as part of the value. Put comments on a separate line',
     );
     expect(good({ file: 'default.password = #1#b' })).toMatchObject({
       settings: { 'default.password': '#1#b' },
@@ -80,7 +80,7 @@ loopback.users = "" # nobody
     const quoted = `"${'x'.repeat(16)}"`;
     const { settings, told } = good({ file: `cluster.secret = ${quoted}` });
     expect(settings['cluster.secret']).toBe(quoted);
-    expect(told).toMatch(/^cluster.secret .*the quotes are treated as part of the secret$/);
+    expect(told).toMatch(/^cluster.secret .*Warren treats the quotes as part of the value$/);
     expect(good({ file: `cluster.secret = ${'x'.repeat(16)} # ours` }).settings['cluster.secret']).toBe('x'.repeat(16));
   });
 });

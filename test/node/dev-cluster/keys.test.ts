@@ -91,7 +91,7 @@ it('p cuts that node off, then the next one, and r reconnects them', async () =>
   expect(await told('true')).toBe('n3');
   terminal.write('p');
   expect(await line(/^p:/)).toBe(
-    'p: n2, which leads 2 of 4 Raft groups, is cut off from the other nodes, but not from its clients. The rest of the cluster (1 of 3 nodes) has no quorum either, so no node can confirm publishes. Press r to reconnect it',
+    'p: n2, which leads 2 of 4 Raft groups, is cut off from the other nodes, but not from its clients. That leaves only 1 of 3 nodes running and connected, which is not a quorum, so no node can confirm publishes. Press r to reconnect it',
   );
   expect(await told('true')).toBe('n2');
   terminal.write('rr');

@@ -69,7 +69,7 @@ describe('dead letters', () => {
     [{ exchanges: [{ ...dead, auto_delete: true }] }, "'dead' is auto-delete on Warren, unlike on the source broker"],
     [
       { exchanges: [exchange('dead')] },
-      "alternate-exchange is not set on Warren, but is set to 'spare' on the source broker. On Warren, the exchange has no policy",
+      "that exchange's alternate-exchange is not set on Warren, but is set to 'spare' on the source broker",
     ],
     [{ bindings: [] }, "a binding from exchange 'dead' to 'next' is missing on Warren"],
   ])('with %j here: %s', (changes, expected) => {

@@ -34,7 +34,7 @@ describe('definitions of another broker', () => {
     const there = { users: [user('clerk', 'a'), user('admin', 'a'), user('made here', 'a')] };
     const here = { users: [user('clerk', 'b'), user('admin', 'b'), user('made here', 'b', 'scrypt')] };
     expect(differentDefinitions(there, here, undefined, 'admin')).toEqual([
-      "users, name 'clerk': differs on Warren in password_hash",
+      "the 'users' entry with name 'clerk' has a different value for password_hash on Warren",
     ]);
   });
 
@@ -42,7 +42,7 @@ describe('definitions of another broker', () => {
     const vhost = (fields: object) => ({ vhosts: [{ name: '/', ...fields }] });
     const differences = (there: object, here: object) => differentDefinitions(vhost(there), vhost(here), '/', '');
     expect(differences({ metadata: { default_queue_type: 'quorum' } }, {})).toEqual([
-      "vhosts, name '/': differs on Warren in default_queue_type",
+      "the 'vhosts' entry with name '/' has a different value for default_queue_type on Warren",
     ]);
     expect(differences({ metadata: { default_queue_type: 'quorum' } }, { default_queue_type: 'quorum' })).toEqual([]);
     for (const type of ['classic', 'undefined', 'rabbit_classic_queue'])

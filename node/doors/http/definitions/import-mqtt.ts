@@ -66,9 +66,7 @@ export class MqttPlan {
         `a dot in an MQTT topic becomes a slash in Warren's routing key, so Sparkplug's 'spBv1.0' becomes 'spBv1/0'. The import therefore added a copy with the slash for each of these amq.topic bindings: ${named(this.#sparkplug)}`,
       );
     const bindings =
-      this.#ambiguous.length > 0
-        ? `. These amq.topic bindings may also need an update: ${named(this.#ambiguous)}`
-        : '';
+      this.#ambiguous.length > 0 ? `. These amq.topic bindings may also need an update: ${named(this.#ambiguous)}` : '';
     if (this.#hasSessions || (this.#isFromRabbit && bindings !== ''))
       warnings.push(
         `Warren swaps dots and slashes to turn an MQTT topic into a routing key, so 'devices/10.0.0.1' becomes 'devices.10/0/0/1'. If your MQTT topics contain dots, update your AMQP routing keys and topic permissions (see the RabbitMQ migration page of the Warren manual)${bindings}`,

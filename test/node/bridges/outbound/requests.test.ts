@@ -90,7 +90,8 @@ describe('a request', () => {
       await post();
       expect(await post({ headers })).toEqual({
         kind: 'unanswered',
-        reason: 'the request was not sent: the message or the push definition sets a header that HTTP does not allow',
+        reason:
+          'the request was not sent, because HTTP does not allow one of its headers. Correct the header in the message or in the push definition',
       });
       expect(seen).toHaveLength(1);
     },

@@ -217,7 +217,7 @@ it.each([
   await world.publish(numbers(150).map((number) => number.padEnd(size)));
   await world.shovel(quickly);
   await world.run(30_000);
-  if (size > 8_000) expect(world.status()!.reason).toContain('keep closing before the first message');
+  if (size > 8_000) expect(world.status()!.reason).toContain('keep closing before the next message');
   world.dial = sound;
   world.net.cut();
   await world.until(() => world.depth === 0);

@@ -70,7 +70,7 @@ describe('the doctor', () => {
     [
       'a node that is down',
       factsWith({}, [3]),
-      [/^warning nodes: .*n3/, /^warning majorities: .*would make 2 of them unavailable/],
+      [/^warning nodes: .*n3/, /^warning majorities: .*2 of them could lose quorum/],
     ],
     ['a lost majority', factsWith({}, [2, 3]), [/^problem nodes: .*n2, n3/, /^problem majorities: .*shard-1, shard-2/]],
     [
@@ -127,7 +127,7 @@ describe('the doctor', () => {
     const row = { name: 'n1', running: true, being_drained: false } as ClusterNode;
     expect(textWith({ ...row, uptime: 1 })).toMatch(/^all /);
     expect(textWith(row)).toBe(
-      '1 port reachable from this machine; only the AMQP and HTTP ports were checked on nodes that have not reported their ports yet: n1',
+      '1 port reachable from this machine; on n1, only AMQP and HTTP were checked, because the other ports are not known yet',
     );
   });
 

@@ -83,6 +83,6 @@ it('an export warns when it lacks secrets', async () => {
 it('an export warns of pushes that no import will take', async () => {
   await plant(plain);
   expect((await warren('definitions export --secrets')).errors).toContain(
-    '1 inactive definition of pushes. An import skips',
+    '1 inactive definition of HTTP pushes (webhooks). An import skips',
   );
 });

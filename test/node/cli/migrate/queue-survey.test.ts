@@ -37,7 +37,7 @@ it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messa
     messages_delayed: n,
   }));
   expect(await surveyExchanges(rabbitNode('a', ['a'], exchanges), [], undefined)).toEqual([
-    "any delayed messages in exchange 'later2' in '/': the exchange reports 2 messages",
+    "delayed messages in exchange 'later2' in '/'. The exchange reports 2 messages",
   ]);
 });
 
@@ -45,11 +45,13 @@ it("a survey needs the count of RabbitMQ's plugin from every node of a cluster",
   const nodeWith = (name: string, count: number) =>
     rabbitNode(name, ['a', 'b'], [{ vhost: '/', name: 'later', type: 'x-delayed-message', messages_delayed: count }]);
   const survey = (...nodes: Api[]) => surveyExchanges(nodeWith('a', 0), nodes, undefined);
-  expect(await survey()).toEqual([expect.stringMatching(/no count is available from a, b\. .*--from-nodes/)]);
-  expect(await survey(nodeWith('a', 0), nodeWith('a', 0))).toEqual([
-    expect.stringContaining('no count is available from b.'),
+  expect(await survey()).toEqual([
+    expect.stringMatching(/may be some on a, b, which this command did not check\. .*--from-nodes/),
   ]);
-  expect(await survey(nodeWith('a', 0), nodeWith('b', 3))).toEqual([expect.stringContaining('the exchange reports 3')]);
+  expect(await survey(nodeWith('a', 0), nodeWith('a', 0))).toEqual([
+    expect.stringContaining('may be some on b, which'),
+  ]);
+  expect(await survey(nodeWith('a', 0), nodeWith('b', 3))).toEqual([expect.stringContaining('The exchange reports 3')]);
   expect(await survey(nodeWith('a', 0), nodeWith('b', 0))).toEqual([]);
 });
 

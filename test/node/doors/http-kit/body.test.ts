@@ -171,7 +171,7 @@ describe('an error in JSON names line, column and what stands there', () => {
       "line 1, column 21 has 'd' where a comma or a matching bracket was expected",
     ],
     ['{"a": [{"b": 1}, {"c": 2]}', "line 1, column 25 has ']' where a comma or a matching bracket was expected"],
-    ['{"a": [{"b": 1}', 'line 1, column 16 has no more text: the input ends before a list or object is closed'],
+    ['{"a": [{"b": 1}', 'line 1, column 16 has an unexpected end of input: a list or object is not closed'],
     ['// queues\n{}', 'line 1, column 1 has a comment, which JSON does not allow'],
     ['{"a": 1} {"b": 2}', "line 1, column 10 has '{' after the end of the JSON"],
   ])('%s', async (json, reason) => {

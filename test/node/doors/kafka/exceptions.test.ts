@@ -96,7 +96,7 @@ test('a first request that is cut short ends its connection, also if the login o
   short.writeUInt32BE(short.length - 4);
   client.send(short);
   await client.ended;
-  expect(world.warnings.at(-1)).toContain('malformed request');
+  expect(world.warnings.at(-1)).toContain('invalid request');
 });
 
 test.each(['join', 'tick'] as const)('a group that has thrown in %s is loaded again', async (method) => {

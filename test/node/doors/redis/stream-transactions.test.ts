@@ -297,7 +297,7 @@ describe('DEL of a stream in a transaction', () => {
     [['DEL a', 'XADD a NOMKSTREAM * n 1'], 'send DEL separately'],
     [['DEL a', 'XADD a * n 1', 'DEL a'], 'send DEL separately'],
     [['XADD new * n 1', 'DEL new'], 'send DEL separately'],
-    [['XLEN a', large, large, 'DEL a', 'XADD a * n 1'], 'too large to run in isolation'],
+    [['XLEN a', large, large, 'DEL a', 'XADD a * n 1'], 'too large to read and then delete'],
     [['XADD b * n 1', 'SET new token NX', 'XADD new * n 1'], 'as a lock and as a stream'],
   ])('is rejected before anything happens if it cannot be atomic (%#)', async (commands, text) => {
     const { client } = await begin(false);

@@ -30,11 +30,11 @@ describe('an address', () => {
     const { world } = await scene();
     for (const [destination, problem, headers] of [
       ['a::b', 'fully qualified queue name'],
-      ['/topic/a::b', 'write /exchange/amq.topic/KEY'],
+      ['/topic/a::b', 'write /exchange/amq.topic/ followed by the name'],
       ['/queue/a,b', 'in the form /queue/a,/queue/b'],
       ['/queue/a?consumer.exclusive=true', 'has options'],
       ['/queue/a.#', 'a wildcard, which only topics support'],
-      ['/topic/a.>.b', 'before its last word'],
+      ['/topic/a.>.b', 'has text after the wildcard'],
       ['/topic/ActiveMQ.Advisory.Queue', 'advisory messages'],
       ['/queue/ActiveMQ.Statistics.Broker', 'management messages'],
       ['jms.topic.a', 'write /topic/NAME'],

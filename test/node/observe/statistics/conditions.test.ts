@@ -116,7 +116,7 @@ describe('a node finds', () => {
       'a full disk in another zone',
       zonedWith(['a', 'a', 'b', 'c'], { low: [4] }),
       'An outage of zone a would make 2 shards unavailable',
-      'free disk space on n4, or add another node in the same zone',
+      'free disk space on n4, or add a node in the same zone as n4',
     ],
     [
       'most voters of the metadata in one zone, though most nodes are in others',

@@ -182,7 +182,7 @@ describe('a consumer group', () => {
       partitions: [{ partition: 1, offset: null, end: records, lag: null }],
     });
     expect((await warren('groups show stuck')).out).toContain(
-      '0 to 6 records behind (no committed offset in 1 partition, whose records count only towards the higher number)',
+      '0 to 6 records behind (an estimate, because the group has no committed offset in 1 partition)',
     );
   });
 

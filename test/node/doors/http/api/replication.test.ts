@@ -22,7 +22,7 @@ it.each<[unknown, string]>([
 
 it('nothing is sent while a node runs an earlier release', async () => {
   vi.spyOn(api.cluster().metadata, 'machineVersion', 'get').mockReturnValue(since.replication - 1);
-  expect((await put({ replication: 1, force: true })).body.reason).toContain('once every node runs this release');
+  expect((await put({ replication: 1, force: true })).body.reason).toContain('is not available yet');
 });
 
 it('only an administrator changes the replication, and every manager sees it', async () => {

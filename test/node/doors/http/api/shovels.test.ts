@@ -47,7 +47,7 @@ describe('the definition of a shovel', () => {
       { ...toAddress, 'dest-publish-properties': { priority: 1 } },
       'dest-publish-properties cannot be used with AMQP 1.0',
     ],
-    [{ ...toAddress, 'dest-unroutable': 'drop' }, 'dest-unroutable cannot be drop'],
+    [{ ...toAddress, 'dest-unroutable': 'drop' }, "dest-unroutable cannot be 'drop'"],
     [{ ...toAddress, 'dest-predeclared': false }, 'dest-predeclared cannot be false'],
     [{ ...fromAddress, 'src-delete-after': 'queue-length' }, 'cannot be queue-length'],
     [{ ...fromAddress, 'src-consumer-args': { 'x-priority': 1 } }, 'can only contain x-stream-offset'],

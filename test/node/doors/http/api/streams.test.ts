@@ -175,7 +175,7 @@ describe('a policy', () => {
     expect([displacing.status, displacing.body.reason]).toEqual([
       400,
       expect.stringContaining(
-        "policy 'month' would no longer set the retention of stream 'kept'. The stream would fall back to the limit that it has without a policy, retention.ms=3600000",
+        "policy 'month' would no longer set the retention of stream 'kept'. The stream would fall back to the lower limit retention.ms=3600000",
       ),
     ]);
     await put('size', { 'max-length-bytes': 1e9, 'max-age': '2D' }, { priority: 1 });

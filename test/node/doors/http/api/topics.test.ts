@@ -77,7 +77,7 @@ describe.each([
     const queues = [{ vhost: '/', name: 'twin', ...stream() }];
     const { status, body } = await api('POST', 'definitions', { topics, queues });
     expect([status, (await topic('twin')).retention.milliseconds]).toEqual([200, day]);
-    expect(body.skipped).toEqual(hasRecords ? [] : [expect.stringContaining('While the cluster is being upgraded')]);
+    expect(body.skipped).toEqual(hasRecords ? [] : [expect.stringContaining('cannot be imported during an upgrade')]);
     for (const path of ['topics', 'queues']) await api('DELETE', `${path}/%2F/twin`);
   });
 

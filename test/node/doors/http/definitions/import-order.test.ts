@@ -599,7 +599,10 @@ it('a policy that limits streams is not imported without a skipped policy, which
   const exception = { name: 'exception', pattern: '^first', priority: 1, definition: { 'of-a-plugin': 1 } };
   const file = { policies: [exception, policy('general', '^first', '1m')] };
   const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', file);
-  expect([status, body.reason]).toEqual([400, expect.stringContaining('policies[0] would be skipped')]);
+  expect([status, body.reason]).toEqual([
+    400,
+    expect.stringContaining('policies[0] is not supported, and importing only the other policies'),
+  ]);
 });
 
 it('policies that limit streams are not imported in several steps', async () => {
