@@ -110,7 +110,7 @@ export const maintenanceCommands: Readonly<Record<string, Command>> = {
       finish: {
         words: '',
         about:
-          'ends the delay of new features that "warren upgrade hold" set. Once all nodes are upgraded, new features are enabled and you can no longer roll back',
+          'cancels "warren upgrade hold". Once all nodes are upgraded, new features are enabled and you can no longer roll back',
       },
     },
     examples: [

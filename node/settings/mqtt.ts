@@ -117,11 +117,10 @@ export const mqttSettings = {
     1 * GiB,
     'The maximum total size of the messages waiting for one slow MQTT client with a clean session. Above the limit, QoS 0 messages are dropped, and a QoS 1 message causes the client to be disconnected.',
   ),
-  // A large message body counts once, even if several clients wait for it.
   'mqtt.subscribers.bytes.max': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    "The memory limit per process for all messages that are waiting for slow MQTT clients with clean sessions. Above the limit, each client's maximum backlog shrinks to mqtt.write.buffer.bytes. For QoS 0 messages, the maximum backlog already shrinks at 75% of the limit.",
+    "The memory limit per process for all messages that are waiting for slow MQTT clients with clean sessions. Above the limit, each client's maximum backlog shrinks to mqtt.write.buffer.bytes. For QoS 0 messages, the maximum backlog already shrinks at 75% of the limit. A large message body counts once, even if several clients wait for it.",
   ),
 } as const satisfies Table;

@@ -44,7 +44,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'The longest time that a new subscription (for example, over MQTT) waits before it starts. The subscription waits until all Warren processes in the cluster have forwarded the messages that were published before it. If a process does not respond within this time, the subscription starts anyway.',
+    'A new subscription (for example, over MQTT) must not receive older messages, so it waits until every Warren process has distributed its earlier messages to subscribers. This is the longest wait. If a process does not respond within this time, the subscription starts anyway.',
   ),
   'broadcast.backlog.max': integer(
     100_000,

@@ -76,12 +76,11 @@ export const streamSettings = {
     1024 * GiB,
     'Extra disk space that deleted records can occupy in hard-linked stream files (see streams.links.bytes.min). This amount is added to the limit that streams.links.waste.percent sets. Above the combined limit, the node rewrites files to free the space.',
   ),
-  // Reclaiming the deleted records of a linked file needs free space, because its live records must be copied out first.
   'streams.links.free.bytes.min': bytes(
     2 * GiB,
     0,
     1024 * GiB,
-    'The minimum free disk space for creating hard-linked stream files (see streams.links.bytes.min). With less free space, the node copies the stream records instead.',
+    'Below this much free disk space, the node stops creating hard-linked stream files (see streams.links.bytes.min) and copies the records instead. Hard-linked files can retain deleted records, and cleaning them up later needs free space.',
   ),
   'streams.reads.max': integer(
     2,

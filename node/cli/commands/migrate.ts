@@ -299,7 +299,7 @@ class Migration {
     } catch (error) {
       if (isTransient(error) || !(error instanceof CommandError)) throw error;
       this.#importedAt = performance.now();
-      this.#noteOnce(`${error.message}; run the command again to import the missing definitions`);
+      this.#noteOnce(`${error.message}. The missing definitions are imported when you restart the command`);
       return error.message;
     }
   }

@@ -179,7 +179,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           ...target,
           after: f.about(
             f.digits(15),
-            'Where this request continues the restore. For a queue, this is the number of messages in the backup that come before the first message of this request. For a stream, this is the offset of the last record of the previous request, plus 1.',
+            'The position at which the restore continues. For a queue, give the number of messages that earlier requests have sent. For a stream, give the offset after the last record that was sent.',
           ),
         },
         content: { 'application/octet-stream': null },

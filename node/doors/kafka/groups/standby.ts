@@ -32,7 +32,7 @@ export const endStandby = (told: Told | Refused, epoch: number): Told | Refused 
     ? {
         error: ErrorCode.fencedMemberEpoch,
         message:
-          'the group no longer has members that use the classic protocol, so this consumer can now get partitions: rejoin the group',
+          'rejoin the group to get partitions. This consumer had to wait for the members that use the classic protocol, and they have now left',
       }
     : told;
 
