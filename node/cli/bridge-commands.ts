@@ -114,8 +114,14 @@ const shovels: Command = {
       about: 'creates a shovel, or replaces the shovel with the same name, and reports whether it is running',
       flags: {
         vhost,
-        'src-vhost': { value: 'VHOST', about: 'the virtual host of the source; default: the value of --vhost' },
-        'dest-vhost': { value: 'VHOST', about: 'the virtual host of the destination; default: the value of --vhost' },
+        'src-vhost': {
+          value: 'VHOST',
+          about: 'the virtual host of a source in this cluster; default: the value of --vhost',
+        },
+        'dest-vhost': {
+          value: 'VHOST',
+          about: 'the virtual host of a destination in this cluster; default: the value of --vhost',
+        },
         ...uriFlags('src-uri', 'the URI of a remote source broker'),
         ...uriFlags('dest-uri', 'the URI of a remote destination broker'),
         ...shovelFieldFlags,
