@@ -315,10 +315,10 @@ export class Workload implements Load {
     for (const [i, url] of urls.entries()) {
       for (const [queue, messages] of await this.#count(url)) {
         this.#history.left(queue, i + 1, messages);
-        if (messages === null) leftovers.push(`queue "${queue}" could not be queried through ${url}`);
+        if (messages === null) leftovers.push(`queue "${queue}" could not be queried through node ${i + 1}`);
         else if (messages > 0)
           leftovers.push(
-            `queue "${queue}" should be empty at the end of the test, but the node at ${url} reports a message count of ${messages}`,
+            `queue "${queue}" should be empty at the end of the test, but node ${i + 1} reports a message count of ${messages}`,
           );
       }
     }
