@@ -56,9 +56,7 @@ describe('a list of AMQP URLs', { timeout: 60_000 }, () => {
   });
 
   it('refuses all other faults', async () => {
-    await expect(target.kill(1)).rejects.toThrow(
-      'cannot kill or restart nodes when the target is a list of AMQP URLs',
-    );
+    await expect(target.kill(1)).rejects.toThrow('cannot kill or restart nodes when the target is a list of AMQP URLs');
     await expect(target.link(1, 2, { kind: 'cut' })).rejects.toThrow('cannot inject network faults between nodes');
     expect(target.isRunning(1)).toBe(true);
   });

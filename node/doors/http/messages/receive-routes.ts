@@ -112,7 +112,9 @@ export function receiveRoutes(context: Context, clients: SharedClients, properti
       async (request, { vhost, queue }) => {
         const { handles, delay_seconds: delay, requeue, failed } = await request.body();
         if (delay !== undefined && !(requeue && failed))
-          throw badRequest('delay_seconds cannot be used when "requeue" is false, or when "failed" is false: only the retry of a failed delivery can be delayed');
+          throw badRequest(
+            'delay_seconds cannot be used when "requeue" is false, or when "failed" is false: only the retry of a failed delivery can be delayed',
+          );
         const milliseconds = delay ?? 0;
         const settlement: LeaseSettlement = requeue ? (failed ? 'reject' : 'requeue') : 'discard';
         return settle(request, vhost, queue, handles, (client, lease) =>
