@@ -512,7 +512,9 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // The successor waits only so long, and the will must come before it.
     if (this.isAlive)
       this.after(this.service.options.takeoverMilliseconds / 2, () =>
-        this.#giveUp('the client reconnected and this old connection did not process them in time'),
+        this.#giveUp(
+          'the client reconnected and this old connection did not process them in time (takeover.milliseconds)',
+        ),
       );
   }
 
