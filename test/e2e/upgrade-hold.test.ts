@@ -231,7 +231,9 @@ describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release',
     expect(await api(first, 'global-parameters')).toContain('upgrade_hold_wait');
     expect(await api(first, 'definitions')).not.toContain('upgrade_hold');
     await createTopic('added', topics.orders);
-    await warren(first, 'groups reset billing --topic orders --to 5');
+    // The group has no coordinator while leaders move back to the restarted nodes.
+    const reset = () => runLine('groups reset billing --topic orders --to 5', { WARREN_CLI_HTTP: first.http });
+    await expect.poll(reset).toMatchObject({ code: 0, errors: '' });
     await waitForNewFiles();
 
     await replace(third, 'SIGKILL');
